@@ -64,3 +64,23 @@ it("the size of the cache of keys changes no reply and no digest", () => {
     { numRuns: scaled({ small: 30, all: 500 }) },
   );
 });
+
+it("the cache of keys grows for keys that are read again, up to its limit, and not for keys that are only written", () => {
+  const driver = new Driver({ cacheBytes: 400_000 });
+  const cache = () => driver.machine.stats.caches.keys;
+  const first = cache().bytes;
+  for (let key = 0; key < 3000; key++) driver.run("SET", `key ${key}`, "value");
+  expect(cache()).toMatchObject({ bytes: first, misses: 0 });
+  const missesOfPass = (keys: number): number => {
+    const { misses } = cache();
+    for (let key = 0; key < keys; key++) driver.run("SET", `key ${key}`, "other");
+    return cache().misses - misses;
+  };
+  // These keys take three times the first size of the cache.
+  expect(missesOfPass(500)).toBe(500);
+  missesOfPass(500);
+  expect(missesOfPass(500)).toBe(0);
+  missesOfPass(3000);
+  expect(missesOfPass(3000)).toBeGreaterThan(2000);
+  expect(cache().bytes).toBe(cache().bytesMax);
+});

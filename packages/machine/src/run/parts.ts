@@ -75,6 +75,7 @@ export interface Parts extends KernelParts {
 
 /** The parts of the commits, which also write to the store. */
 export interface OpenParts extends Parts {
+  readonly cache: RecordCache;
   readonly digests: Digests;
   readonly headers: Headers;
   readonly flusher: Flusher;
@@ -103,7 +104,7 @@ export function openParts(
   const base = { batch, budget, config, digests, headers, meta };
   const parts = partsOver(base, cluster);
   parts.deadlines.load();
-  return { ...parts, digests, headers, flusher: new Flusher({ ...base, cache, store }) };
+  return { ...parts, cache, digests, headers, flusher: new Flusher({ ...base, cache, store }) };
 }
 
 /** Creates the parts that are the same for commits and queries, on top of those that differ. */
