@@ -84,8 +84,8 @@ async function open(tuning: typeof TUNING): Promise<void> {
   other = cluster.transport(2);
   eventLog = new EventLog();
   otherLog = new EventLog();
-  await victim.open(eventLog);
-  await other.open(otherLog);
+  await cluster.openWaiting(1, victim, eventLog);
+  await cluster.openWaiting(2, other, otherLog);
   await until(() => eventLog.events.includes("up 2") && otherLog.events.includes("up 1"), "linked");
 }
 

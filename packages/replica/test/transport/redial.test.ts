@@ -10,19 +10,30 @@ it("a member that loses a link dials its missing peers without their pause, but 
   const open = async (index: number) => {
     const transport = cluster.transport(index);
     atEnd(() => transport.close());
-    await transport.open({ up: () => {}, down: () => {}, frame: () => {} });
+    await cluster.openWaiting(index, transport, { up: () => {}, down: () => {}, frame: () => {} });
     return transport;
   };
   const stopping = await open(2);
   const dialing = await open(0);
   const peer = (index: number) => dialing.facts().peers[index - 1]!;
-  await waitUntil(() => peer(1).failedDials === 1 && peer(2).up);
+  await waitUntil(() => dialing.facts().peers.length > 0 && peer(1).failedDials === 1 && peer(2).up);
   const restarted = await open(1);
   await stopping.close();
   await waitUntil(() => peer(1).up, "the link to the restarted member");
   await restarted.close();
   await waitUntil(() => peer(2).failedDials === 1);
   expect(peer(3).failedDials).toBe(2);
+});
+
+it("a member that starts dials at once, also the peers with lower numbers, which are pausing", async () => {
+  const cluster = new TlsCluster(2, { redialMsMin: HOUR_MS, redialMsMax: HOUR_MS, secondDialMs: HOUR_MS });
+  const [pausing, starting] = [cluster.transport(0), cluster.transport(1)];
+  atEnd(() => Promise.all([pausing.close(), starting.close()]));
+  const silent = { up: () => {}, down: () => {}, frame: () => {} };
+  await pausing.open(silent);
+  await waitUntil(() => pausing.facts().peers[0]!.failedDials === 1);
+  await starting.open(silent);
+  await waitUntil(() => pausing.facts().peers[0]!.up);
 });
 
 it("attempts of both sides at the same moment result in one link for each pair", async () => {
