@@ -92,7 +92,8 @@ podSecurityContext:
 preStopSeconds: 5
 minReadySeconds: 5
 
-# Further settings of the replicas, as in quorate.yaml.
+# Further settings of the replicas, as in quorate.yaml. For example, cache: { memory: 128 } needs a memory limit of 4Gi, and
+# verify: true makes each start verify the whole state.
 config: {}
 extraEnv: []
 extraEnvFrom: []

@@ -134,11 +134,14 @@ function sendChecks(exchange: Exchange, checks: readonly Check[]): void {
   exchange.sendText(status, `${[...lines, failed.length === 0 ? "ok" : "not ok"].join("\n")}\n`);
 }
 
-/** Resolves to the result of the liveness check, or to false if the check takes longer than `ALIVE_WITHIN_MS`. */
+/**
+ * Resolves to the result of the liveness check, or to true if the check takes longer than `ALIVE_WITHIN_MS`. The check then waits for
+ * a slow disk, and a restart would only give that disk more work.
+ */
 async function isAlive(check: Promise<boolean>): Promise<boolean> {
   let timer: NodeJS.Timeout | undefined;
   const late = new Promise<boolean>((resolve) => {
-    timer = setTimeout(() => resolve(false), ALIVE_WITHIN_MS);
+    timer = setTimeout(() => resolve(true), ALIVE_WITHIN_MS);
   });
   try {
     return await Promise.race([check, late]);

@@ -481,7 +481,8 @@ export const ROUTES: readonly Route[] = [
     method: "GET",
     path: "/livez",
     need: "none",
-    summary: "Check that the event loop runs and the disk accepts writes. Does not depend on other replicas.",
+    summary:
+      "Check that the event loop runs and the disk is neither full nor failing. Does not depend on other replicas.",
     parameters: [VERBOSE],
     responses: HEALTH,
     isProbe: true,

@@ -108,11 +108,12 @@ spec:
             periodSeconds: 2
             timeoutSeconds: 5
             failureThreshold: 2
+          # On a crowded node, one command can block a replica for minutes. The replica's own watchdog counts CPU time instead.
           livenessProbe:
             httpGet: { path: /livez, port: http, scheme: {{ upper $scheme }} }
             periodSeconds: 10
             timeoutSeconds: 10
-            failureThreshold: 9
+            failureThreshold: 30
           lifecycle:
             preStop: { sleep: { seconds: {{ .Values.preStopSeconds }} } }
           volumeMounts:

@@ -75,6 +75,7 @@ describe("loadConfig", () => {
       "backup.s3.endpoint": ["https://one", "https://two", "http://three:1"],
       durability: ["fsync", "os", "memory"],
       "clients.memory": ["128", "256", "512"],
+      "cache.memory": ["8", "16", "32"],
       "snapshot.rate": ["4", "8", "16"],
       access: ["open", "users", "open"],
       "watchdog.limit": ["10", "20", "30"],

@@ -209,6 +209,9 @@ interface Parsed {
   readonly join?: ParsedJoin;
   readonly watchdog?: { readonly limit?: number };
   readonly clients?: { readonly memory?: number };
+  readonly cache?: { readonly memory?: number };
+  readonly absence?: { readonly log?: number };
+  readonly verify?: boolean;
   readonly snapshot?: { readonly rate?: number };
   readonly minimum?: { readonly byzantine?: number };
   readonly unsafe?: { readonly heap?: boolean };
@@ -275,6 +278,9 @@ function assemble(
     servers,
     watchdogMs: (parsed.watchdog?.limit ?? 45) * 1000,
     clientMemoryBytes: parsed.clients?.memory && parsed.clients.memory * 2 ** 20,
+    cacheBytes: parsed.cache?.memory && parsed.cache.memory * 2 ** 20,
+    absenceBytesMax: (parsed.absence?.log ?? 64) * 2 ** 20,
+    verifiesState: parsed.verify ?? false,
     snapshotBytesPerSecond: (parsed.snapshot?.rate ?? 128) * 2 ** 20,
     byzantineMin: parsed.minimum?.byzantine ?? 0,
     allowsSmallHeap: parsed.unsafe?.heap ?? false,

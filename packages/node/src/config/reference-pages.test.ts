@@ -60,6 +60,10 @@ describe("docs/reference/metrics.md", () => {
       status: () => statusReport(),
       stats: () => ({
         keys: 1,
+        caches: {
+          keys: { bytes: 3, bytesMax: 24, hits: 5, misses: 2 },
+          records: { bytes: 1, bytesMax: 8, hits: 0, misses: 0 },
+        },
         databases: new Map(),
         data: { bytes: 66, bytesPeak: 66, bytesMax: 0, evicted: 0 },
         keyCounts: { hits: 0, misses: 0, expired: 0 },

@@ -34,6 +34,9 @@ export interface ReplicaConfig {
   readonly watchdogMs: number;
   readonly snapshotBytesPerSecond: number;
   readonly clientMemoryBytes: number | undefined;
+  readonly cacheBytes: number | undefined;
+  readonly absenceBytesMax: number;
+  readonly verifiesState: boolean;
   readonly byzantineMin: number;
   readonly allowsSmallHeap: boolean;
   /** The access mode for clients. With `users`, they must sign in. */

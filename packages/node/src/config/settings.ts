@@ -90,6 +90,29 @@ export const SETTINGS: readonly Setting[] = [
     schema: z.int({ error: "give a whole number of MiB" }).min(128, { error: "give 128 or more" }),
   },
   {
+    key: "cache.memory",
+    help: "MiB up to which the cache of keys and small records grows; by default a sixteenth of the heap, and at most 128",
+    value: "MIB",
+    fromText: Number,
+    // With less, the replica would pass its changes to the store after almost each commit.
+    schema: z.int({ error: "give a whole number of MiB" }).min(8, { error: "give 8 or more" }),
+  },
+  {
+    key: "absence.log",
+    help: "MiB of old blocks that this replica keeps for an absent member, which would otherwise need a snapshot",
+    value: "MIB",
+    fromText: Number,
+    schema: z.int({ error: "give a whole number of MiB" }).min(0, { error: "give 0 or more" }),
+    default: "64",
+  },
+  {
+    key: "verify",
+    help: "verify the whole state against its hash at the start, even if nothing makes it suspect",
+    fromText: yesNo,
+    schema: z.boolean({ error: "give true or false" }),
+    default: "false",
+  },
+  {
     key: "snapshot.rate",
     help: "total MiB per second at which this replica sends snapshots to other replicas",
     value: "MIB",

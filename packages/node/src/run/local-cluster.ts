@@ -31,7 +31,7 @@ import { type AdditionalModules, allModules, EXTENSIONS } from "../services/serv
 
 export interface LocalClusterOptions
   extends AdditionalModules,
-    Pick<ReplicaOptions, "durability" | "logger" | "clock" | "files" | "observer"> {
+    Pick<ReplicaOptions, "durability" | "logger" | "clock" | "files" | "observer" | "absenceBytesMax"> {
   /**
    * Whether to check `modules` for determinism: each of their commands runs twice, and the replica stops if the results differ.
    * Default: true, unless NODE_ENV is production. Only a local cluster has this check, because all replicas must agree on it.
@@ -110,7 +110,10 @@ export interface ChangeOptions {
   readonly force?: boolean;
 }
 
-export type StartOptions = Pick<ReplicaOptions, "rebuild" | "bootId" | "durability">;
+export type StartOptions = Pick<
+  ReplicaOptions,
+  "rebuild" | "bootId" | "durability" | "cacheBytes" | "verifiesState" | "onStep"
+>;
 
 /** Creates and starts a cluster in this process. Resolves when all its replicas are ready for commands. */
 export async function createLocalCluster(options: LocalClusterOptions = {}): Promise<LocalCluster> {

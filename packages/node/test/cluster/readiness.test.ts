@@ -1,5 +1,7 @@
 import { rmSync } from "node:fs";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import { EpochSupervisor } from "@quorate/engine/internals";
+import { heapLimitBytes } from "@quorate/replica";
 import { createAccess } from "@quorate/server";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished, vi } from "vitest";
@@ -103,4 +105,32 @@ it("a replica that recovers admits no client without a sign-in while it applies 
   await waitUntil(() => recovered.ready().ready);
   expect([...admitted]).toEqual([]);
   expect(recovered.usersRevision).toBe(1);
+});
+
+it.each([
+  { name: "member", byzantine: 0 },
+  { name: "member in Byzantine mode", byzantine: 1 },
+  { name: "observer", byzantine: 0 },
+])(
+  "a restarted $name has all writes that it has missed from the moment that it is ready",
+  async ({ byzantine, name }) => {
+    const cluster = await createLocalCluster({ replicas: 3 + byzantine, byzantine, durability: "os" });
+    onTestFinished(() => cluster.close());
+    const away = name === "observer" ? await cluster.addObserver() : 2;
+    await write(cluster.replica(away), "SET count 0");
+    await cluster.stop(away);
+    for (let count = 0; count < 30; count++) await write(cluster.replica(0), "INCR count");
+    const replica = await cluster.start(away);
+    while (!replica.ready().ready) await nextTurn();
+    expect(replyValue(replica.readStale(wordsOf("GET count")))).toBe("30");
+  },
+);
+
+it("a replica refuses a cache that does not fit its heap", async () => {
+  const cluster = await createLocalCluster({ replicas: 1 });
+  onTestFinished(() => cluster.close());
+  await cluster.stop(0);
+  await expect(cluster.start(0, { cacheBytes: heapLimitBytes() / 3 })).rejects.toThrow(/a cache of .* needs a heap of/);
+  const { caches } = (await cluster.start(0, { cacheBytes: heapLimitBytes() / 32 })).stats()!;
+  expect(caches.keys.bytesMax + caches.records.bytesMax).toBe(heapLimitBytes() / 32);
 });

@@ -81,6 +81,7 @@ describe.each([
       byzantine,
       directory,
       limits: LIMITS,
+      absenceBytesMax: 0,
       files: disk,
       logger: { ...SILENT, info: (_, message) => (message === RESTORED ? onRestored() : undefined) },
       wrapTransport: (transport, member) =>

@@ -104,8 +104,8 @@ it("a state that crashes the replica is rebuilt by the next start", async () => 
   await cluster.stop(2);
   const state = stateOf(cluster.directoryOf(2))!;
   pointBeyondTheEnd(join(state, "data.mdb"));
-  // The file that a crashed start leaves. Starting without it would crash this test.
-  writeFileSync(`${state}.opening`, "");
+  // The file that a start leaves if it crashes without any suspicion. Starting without it would crash this test.
+  writeFileSync(`${state}.opening`, "sound");
   const back = await cluster.start(2);
   expect(readdirSync(cluster.directoryOf(2))).toContain("corrupt-state-1");
   expect(back.status().replica.incarnation).toBe(1);

@@ -119,6 +119,7 @@ it("a member without space for a snapshot keeps running, and fetches the snapsho
   let refused = 0;
   const { cluster, room } = await open({
     limits: SHORT_LOG,
+    absenceBytesMax: 0,
     logger: { ...SILENT, warn: (_, text) => (text === "cannot restore the state of another member" ? refused++ : 0) },
   });
   await leaveBehind(cluster);
@@ -135,6 +136,7 @@ it("a source closes its snapshot before the replaced entries fill its disk", asy
   let [isStalled, expired] = [true, 0];
   const { cluster, room } = await open({
     limits: SHORT_LOG,
+    absenceBytesMax: 0,
     logger: { ...SILENT, warn: (_, text) => (text?.includes("retains too much of the disk") ? expired++ : 0) },
     wrapTransport: (transport) =>
       overridden(transport, {

@@ -25,6 +25,7 @@ export interface InstanceOptions extends StateOptions, ContainmentOptions {
    */
   readonly distrust: Distrust | undefined;
   readonly snapshotBytesPerSecond: number | undefined;
+  readonly absenceBytesMax: number | undefined;
   readonly byzantineMin: number | undefined;
   /** Called after the directory is locked against other processes, and before its data is read. */
   readonly onLocked: () => Promise<void>;

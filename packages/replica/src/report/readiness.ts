@@ -36,7 +36,7 @@ function readinessToAccept(standing: Standing): Readiness {
   }
   if (availability === "recovering") return waiting(wait);
   if (roundsBehind > roundsBehindMax)
-    return { ready: false, why: `it is fetching blocks, and is ${roundsBehind} rounds behind` };
+    return { ready: false, why: `it is catching up, and is ${roundsBehind} rounds behind` };
   if (status.divergence !== undefined) return { ready: false, why: describeDivergence(status.divergence, committee) };
   if (isChanging && availability !== "no-quorum") return { ready: true, why: "" };
   // While the quorum is lost for a moment, commands are accepted and wait.

@@ -41,6 +41,10 @@ function metrics() {
     stats: () => ({
       derivedIndexes: { count: 1, bytes: 100 },
       keys: 7,
+      caches: {
+        keys: { bytes: 3, bytesMax: 24, hits: 5, misses: 2 },
+        records: { bytes: 1, bytesMax: 8, hits: 0, misses: 0 },
+      },
       databases: new Map(),
       data: { bytes: 500, bytesPeak: 500, bytesMax: 600, evicted: 8 },
       keyCounts: { hits: 9, misses: 10, expired: 11 },

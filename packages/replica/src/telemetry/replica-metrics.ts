@@ -49,6 +49,27 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
   total("keys_expired_total", "Keys that have expired.", ({ keyCounts }) => keyCounts.expired);
   total("key_hits_total", "Keys that reads of this replica have found.", ({ keyCounts }) => keyCounts.hits);
   total("key_misses_total", "Keys that reads of this replica have not found.", ({ keyCounts }) => keyCounts.misses);
+  for (const [add, name, field, help] of [
+    [
+      gauge,
+      "cache_bytes",
+      "bytes",
+      "Size to which a cache has grown. At its limit, many misses mean that it is too small.",
+    ],
+    [gauge, "cache_limit_bytes", "bytesMax", "A cache's part of the setting `cache.memory`."],
+    [counterOf, "cache_hits_total", "hits", "Lookups that a cache has answered."],
+    [
+      counterOf,
+      "cache_misses_total",
+      "misses",
+      "Existing records that a cache lacked, and that were read from the state file.",
+    ],
+  ] as const) {
+    const read = (set: SetValue): void => {
+      for (const [cache, figures] of Object.entries(stats()?.caches ?? {})) set(figures[field], { cache });
+    };
+    add(name, help, read, ["cache"]);
+  }
   count(
     "upgrade_open",
     "1 while the members run different versions, so that the counters are off. Commands are then limited only by their declared steps.",
@@ -184,8 +205,10 @@ function ignoreErrors(read: () => void): void {
  */
 function storeBytes(directory: string): number {
   let bytes = 0;
-  for (const name of readdirSync(directory)) {
-    if (!name.startsWith("state-")) continue;
+  for (const entry of readdirSync(directory, { withFileTypes: true })) {
+    const { name } = entry;
+    // The marker file of a state has the same prefix.
+    if (!name.startsWith("state-") || entry.isFile()) continue;
     for (const file of readdirSync(join(directory, name))) {
       bytes += statSync(join(directory, name, file), { throwIfNoEntry: false })?.size ?? 0;
     }

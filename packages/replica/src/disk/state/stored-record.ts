@@ -44,25 +44,19 @@ export function hashKey(key: ByteString): number {
 
 /**
  * A reusable memory arena for the records of one flush. Allocating each record separately would make V8 collect the whole heap
- * often.
+ * often, and the records of past flushes would stay in memory until then.
  */
 export class RecordArena {
   readonly #size: number;
-  readonly #recordBytesMin: number;
   #bytes: Buffer | undefined;
   #used = 0;
 
-  /**
-   * Creates an arena, a reusable buffer of `size` bytes from which the records of one flush are allocated. Records shorter than
-   * `recordBytesMin` come from the buffer pool of Node.js instead.
-   */
-  constructor(size: number, recordBytesMin: number) {
+  constructor(size: number) {
     this.#size = size;
-    this.#recordBytesMin = recordBytesMin;
   }
 
   readonly allocate = (length: number): Buffer => {
-    if (length < this.#recordBytesMin || this.#used + length > this.#size) return Buffer.allocUnsafe(length);
+    if (this.#used + length > this.#size) return Buffer.allocUnsafe(length);
     this.#bytes ??= Buffer.allocUnsafeSlow(this.#size);
     this.#used += length;
     return this.#bytes.subarray(this.#used - length, this.#used);

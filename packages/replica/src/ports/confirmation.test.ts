@@ -1,0 +1,52 @@
+import type { Read } from "@quorate/engine";
+import fc from "fast-check";
+import { expect, it, onTestFinished, vi } from "vitest";
+import { Confirmation } from "./confirmation.ts";
+
+function begin(): { readonly confirmation: Confirmation; readonly reads: Read[]; pass(tookMs: number): void } {
+  const reads: Read[] = [];
+  let now = 0;
+  const confirmation = new Confirmation(
+    (read) => reads.push(read),
+    () => now,
+  );
+  confirmation.begin();
+  const pass = (tookMs: number): void => {
+    now += tookMs;
+    reads.shift()!.ready();
+  };
+  return { confirmation, reads, pass };
+}
+
+it("a replica does not serve after a barrier that has waited for its catch-up, but after a quick one", () => {
+  const { confirmation, pass, reads } = begin();
+  expect(confirmation).toMatchObject({ isStateRecent: false, isServing: false });
+  for (const tookMs of [30_000, 8_000, 1_000]) {
+    pass(tookMs);
+    expect(confirmation).toMatchObject({ isStateRecent: true, isServing: false });
+  }
+  pass(5);
+  expect([confirmation.isServing, reads]).toEqual([true, []]);
+});
+
+it("a replica serves after a few barriers, however slow its cluster is", () => {
+  fc.assert(
+    fc.property(fc.infiniteStream(fc.integer({ min: 0, max: 60_000 })), (durations) => {
+      const { confirmation, pass } = begin();
+      for (let count = 0; count < 21 && !confirmation.isServing; count++) pass(durations.next().value);
+      expect(confirmation.isServing).toBe(true);
+    }),
+  );
+});
+
+it("a refused barrier is repeated until the replica stops", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { confirmation, reads } = begin();
+  reads.shift()!.fail();
+  vi.runAllTimers();
+  reads.shift()!.fail();
+  confirmation.stop();
+  vi.runAllTimers();
+  expect([confirmation.isStateRecent, reads]).toEqual([false, []]);
+});
