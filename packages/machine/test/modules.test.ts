@@ -213,7 +213,7 @@ describe("guardModules", () => {
   it("publishes a message once", () => {
     const driver = new Driver({ modules: guardModules([busy]) });
     driver.cli("busy.announce");
-    expect(driver.machine.messages).toHaveLength(1);
+    expect(driver.machine.publication?.messages).toHaveLength(1);
   });
 
   it("adds no hook, because that would change the random numbers of later hooks", () => {

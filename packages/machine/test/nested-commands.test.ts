@@ -29,7 +29,7 @@ describe("a nested command that fails after its writes", () => {
     const driver = new Driver({ modules: [module] });
     driver.run("SET", "old", "kept");
     expect(printReply(driver.run(...words))).toBe("OK");
-    expect(driver.machine.messages).toEqual([]);
+    expect(driver.machine.publication?.messages).toEqual([]);
     expect(driver.cli("MGET old new before")).toBe('1) "kept"\n2) (nil)\n3) "1"');
     return driver;
   }

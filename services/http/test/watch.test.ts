@@ -274,3 +274,18 @@ describe("/v1/watch", () => {
     });
   });
 });
+
+it.each([
+  { writes: 5, last: { kind: "changes" }, seen: upTo(6) },
+  { writes: 40, last: { kind: "end", code: "compacted" }, seen: [1] },
+])("a watch has no silent gap when a snapshot passes over $writes changes", async ({ last, seen, writes }) => {
+  const open = await openServer({ config: { logEntriesMax: 10 } });
+  const stream = await watch(open);
+  await open.command("SET", "a", "first");
+  await waitUntil(() => stream.changes.length === 1);
+  await open.replica.passOver(async () => {
+    for (let at = 0; at < writes; at++) await open.command("SET", "a", `${at}`);
+  });
+  await waitUntil(() => stream.isOver || stream.changes.length > writes);
+  expect([revisions(stream.changes), stream.events.at(-1)]).toMatchObject([seen, last]);
+});

@@ -62,7 +62,7 @@ describe("attached commands", () => {
     const driver = withPanel(1);
     driver.cli(`VOTE.OPEN p s 1000 THEN 3 SET a 1 3 PUBLISH news x ${ENDLESS}`);
     expect(driver.cli("VOTE.CAST 1 v0 yes")).toBe("failed");
-    expect(driver.machine.messages).toEqual([]);
+    expect(driver.machine.publication?.messages).toEqual([]);
     expect(driver.field(1, "failure")).toContain("the commands of a vote exceed the limit of 200000 steps");
     expect(driver.cli("GET a")).toBe("(nil)");
   });

@@ -53,7 +53,7 @@ async function apply({ commits, config, first, services }: Log, level: Level): P
     stepsLeft = [];
     const context = { index: at + 1, time, chainDigest: `chain ${at}` };
     const { nextDeadline, replies } = machine.apply(context, [{ author: 0, timestamp: time, aheadMs: 0, payload }]);
-    const outputs = JSON.stringify([replies.flat().map(packReply), machine.messages, nextDeadline]);
+    const outputs = JSON.stringify([replies.flat().map(packReply), machine.publication?.messages, nextDeadline]);
     return JSON.stringify({
       reply: printReply(replies[0]!.at(-1)!).slice(0, 200),
       stepsLeft,

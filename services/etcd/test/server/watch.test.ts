@@ -89,3 +89,16 @@ it("ETCD.BUMP ends the open watches", async () => {
   await run("ETCD.BUMP 1000");
   expect(await stream.next()).toMatchObject({ canceled: true, compact_revision: "1001" });
 });
+
+it.each([false, true])("a watch has no silent gap after a snapshot (compacted: %s)", async (isCompacted) => {
+  const { client, replica } = await openServer();
+  const stream = await client.watch({ key: "a" });
+  await replica.passOver(async () => {
+    for (const value of "123") await client.put("a", value);
+    if (isCompacted) await client.call("Compact", { revision: 4 });
+    replica.advance(600_000);
+    await client.put("b");
+  });
+  if (isCompacted) expect(await stream.next()).toMatchObject({ canceled: true, compact_revision: "4" });
+  else expect((await eventsOf(stream, 3)).map(({ kv }) => kv.value)).toEqual(["1", "2", "3"]);
+});

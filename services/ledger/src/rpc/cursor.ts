@@ -1,6 +1,6 @@
 // The position of a filter or a subscription in the chain. Blocks are final, so a cursor only moves forward.
 import type { Caller } from "./caller.ts";
-import { LIMIT_EXCEEDED, RpcError } from "./rpc-error.ts";
+import { LIMIT_EXCEEDED, RpcError, SERVER_ERROR } from "./rpc-error.ts";
 
 /** The maximum number of blocks whose headers or transaction hashes one call of `advance` returns. */
 const BLOCKS_MAX = 1024;
@@ -58,8 +58,9 @@ export class Cursor {
     let [items, number]: [unknown[], number] = [[], this.position];
     while (number < to && items.length < HASHES_MAX) {
       const block = JSON.parse(await caller.queryLocally(method, [quantity(++number)]));
-      // A block that is no longer kept is null.
-      if (block !== null) items = items.concat(isOfHeaders ? block : block.transactions);
+      // A snapshot or a slow client can leave the cursor behind the oldest block.
+      if (block === null) throw new RpcError(SERVER_ERROR, `pruned history unavailable; block ${number} is no longer kept`);
+      items = items.concat(isOfHeaders ? block : block.transactions);
     }
     this.position = number;
     return items;
