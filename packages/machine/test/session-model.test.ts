@@ -4,7 +4,7 @@ import { scaled } from "@quorate/test-kit";
 import { Driver, encoded } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { expect, it } from "vitest";
-import { packReply, type Reply } from "../src/index.ts";
+import { packReply, type Reply, sized } from "../src/index.ts";
 
 const CONFIG = { sessionWindow: 4, sessionReplyBytesMax: 300, sessionTimeoutMs: 400, stepsPerCommit: 1000 };
 const LONG = "x".repeat(200);
@@ -84,7 +84,7 @@ class Model {
     session.lastActive = this.time;
     if (order !== undefined && words[0] === "BLPOP" && (reply === null || reply === "-wrongType")) return reply;
     if (order !== undefined) session.lastOrdered = sequence;
-    session.stored.set(sequence, { reply, bytes: packReply(actual).length });
+    session.stored.set(sequence, { reply, bytes: sized(packReply(actual)).length });
     return reply;
   }
 
@@ -156,7 +156,7 @@ class Model {
     if (!session.stored.has(sequence)) {
       if (resolved === undefined) return ["pending", null];
       if (sequence > session.acknowledged + CONFIG.sessionWindow) return "-beyondWindow";
-      const bytes = resolved.kind === "array" ? packReply(resolved.items[1]!).length : 0;
+      const bytes = resolved.kind === "array" ? sized(packReply(resolved.items[1]!)).length : 0;
       session.stored.set(sequence, { reply: "-commandResolved", bytes });
       session.lastActive = this.time;
     }
