@@ -2,6 +2,7 @@
 // imports that load a file (noImportCycles). In the packages of ACYCLIC, imports of types must not form cycles either.
 const inside = (path) => `^packages/${path}`;
 const API_TYPES = inside("client/src/base/api\\.ts");
+const SUBSCRIBER_REPORTS = "^services/redis/src/pubsub/subscriber-reports\\.ts";
 const ACYCLIC = "^(packages/(client|engine|machine|replica|server|node)/src|bench)/";
 /** The folders of the machine, lowest first. */
 const LAYERS = [
@@ -105,6 +106,15 @@ module.exports = {
     only("sim-is-pure", "^packages/sim/src/", [
       inside("(core|counters|engine|machine|sim)/"),
       "^services/[^/]+/src/module/",
+      SUBSCRIBER_REPORTS,
+    ]),
+    only("pubsub-knows-no-server", "^services/redis/src/pubsub/", [
+      "^services/redis/src/(module|pubsub)/",
+      inside("(core|machine|server)/"),
+    ]),
+    only("the-reports-of-subscribers-are-pure", SUBSCRIBER_REPORTS, [
+      "^services/redis/src/module/",
+      inside("(core|machine)/"),
     ]),
     // `$1` is the service of the importing file.
     only("a-service-knows-no-other-service", "^services/([^/]+)/src/", [
@@ -135,7 +145,7 @@ module.exports = {
     {
       name: "no-cycles",
       severity: "error",
-      from: { path: ACYCLIC },
+      from: { path: [ACYCLIC, "^services/redis/src/pubsub/"] },
       to: { circular: true },
     },
     {

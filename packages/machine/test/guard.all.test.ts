@@ -123,7 +123,8 @@ describe("a Byzantine member", () => {
     const driver = new Members();
     driver.by(R1, "ann", "SET a 1");
     const before = records(driver);
-    const own = examplesOf(driver).filter(([name]) => name !== "PART");
+    // These two change records of the member itself. Tests below cover them.
+    const own = examplesOf(driver).filter(([name]) => name !== "PART" && name !== "SUBSCRIBERS.REPORT");
     for (const user of ["", "admin", "app", "ann", "ghost"]) {
       driver.time += 10_000;
       const replies = driver.log(EVIL, ...own.map((words) => encoded(words, { user })));
@@ -131,6 +132,20 @@ describe("a Byzantine member", () => {
     }
     expect(records(driver)).toEqual(before);
     expect(driver.machine.stats.refusedCommands?.get("r4")).toBeGreaterThan(4 * own.length);
+  });
+
+  it("cannot lower the numbers of subscribers of a member that answers its doubts", () => {
+    const driver = new Members();
+    const report = (author: number, words: string): string =>
+      driver.log(author, encoded(["SUBSCRIBERS.REPORT", "", "s", ...words.split(" ")]));
+    expect(report(R1, "1 0 channel news 3")).toBe("OK");
+    for (let number = 2; number < 10; number++) {
+      report(EVIL, `${number} 0 channel news 0`);
+      expect(driver.log(EVIL, encoded(["SUBSCRIBERS.DOUBT", String(R1), "s"]))).toBe("OK");
+      driver.pass(1000);
+      expect(report(R1, `${number} ${number - 1}`)).toBe("OK");
+    }
+    expect(driver.read("PUBSUB NUMSUB news")).toContain("(integer) 3");
   });
 
   it("has the permissions of its own users, and never administers", () => {

@@ -83,7 +83,10 @@ it.each(SEEDS)("a guarded replica with queries and restarts has the state of a p
     const series = chance.pick(sources).series();
     const commands = series.map((words) => [...chance.pick(WRAPPERS), ...words]);
     careful.paused = () => void careful.query(chance.pick(series));
-    const [expected, found] = [plain, careful].map((driver) => [driver.commit(commands), driver.machine.publication?.messages]);
+    const [expected, found] = [plain, careful].map((driver) => [
+      driver.commit(commands),
+      driver.machine.publication?.messages,
+    ]);
     expect(found, `commit ${commit}`).toEqual(expected);
     if (chance.once(5)) {
       careful.machine.flush();

@@ -9,6 +9,7 @@ import { RARE_PATH_CANARIES } from "./rare-path-canaries.ts";
 import { RECOVERY_CANARIES } from "./recovery-canaries.ts";
 import { RIDER_CANARIES } from "./rider-canaries.ts";
 import { SKIP_CANARIES } from "./skip-canaries.ts";
+import { SUBSCRIBER_CANARIES } from "./subscriber-canaries.ts";
 import { TRANSFER_CANARIES } from "./transfer-canaries.ts";
 
 export * from "../src/index.ts";
@@ -25,4 +26,5 @@ export const CANARIES: readonly Canary[] = [
   ...SKIP_CANARIES,
   ...MACHINE_CANARIES,
   ...GUARD_CANARIES,
+  ...SUBSCRIBER_CANARIES,
 ];

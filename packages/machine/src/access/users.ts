@@ -136,6 +136,12 @@ export class Users {
     return this.#peek(name)?.id;
   }
 
+  /** Returns the value of `revision` after the last change of a user. For an unknown user, it is the current value. */
+  changedAt(name: string): number {
+    const record = this.#batch.peek(NAMES + utf8(name));
+    return record === undefined ? this.revision : new Unpacker(record).varint();
+  }
+
   stepsMax(name: string): number {
     return this.#peek(name)?.stepsMax ?? 0;
   }
@@ -181,7 +187,7 @@ export class Users {
     if (before !== undefined && hasLostSecret(before, user)) this.revoke(user.name);
     this.#forgetTokens(user.name);
     for (const hash of user.tokens) this.#batch.put(TOKENS + hash, user.name);
-    this.#batch.put(NAMES + user.name, packUser(user));
+    this.#batch.put(NAMES + user.name, varint(this.revision + 1) + packUser(user));
     this.#changed();
   }
 
@@ -223,6 +229,8 @@ function packUser(user: StoredUser): ByteString {
 
 function unpackUser(name: ByteString, record: ByteString): StoredUser {
   const from = new Unpacker(record);
+  // Only `changedAt` needs the first number.
+  from.varint();
   const enabled = from.varint() === 1;
   const [passwords, tokens] = [from.list(), from.list()];
   const user = { name, enabled, passwords, tokens, stepsMax: from.varint(), id: from.varint() };

@@ -110,6 +110,8 @@ export const SHA256_BYTES_PER_STEP = 16;
 export interface Meter {
   /** The steps that the running work may still use. */
   readonly stepsLeft: number;
+  /** The part of its step limit that the running work has used, from 0 to 1. */
+  readonly usedShare: number;
   /** The bytes of large records (above 4 KiB) that the running unit of work may still read. */
   readonly readBytesLeft: number;
   /** Charges `count` steps; by default one. A step takes about half a microsecond. */
@@ -424,6 +426,11 @@ export class Budget implements Meter {
 
   get stepsLeft(): number {
     return this.#meter.steps;
+  }
+
+  get usedShare(): number {
+    const { limit, steps, stepsGranted } = this.#meter;
+    return (stepsGranted - steps) / limit.steps;
   }
 
   get readBytesLeft(): number {

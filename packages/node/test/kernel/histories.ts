@@ -85,7 +85,10 @@ class Restarting {
       const { context, groups } = log[this.machine.index]!;
       const { nextDeadline, replies } = this.machine.apply(context, groups);
       if (context.index === log.length)
-        return { replies, text: JSON.stringify([nextDeadline, replies.flat().map(packReply), this.machine.publication?.messages]) };
+        return {
+          replies,
+          text: JSON.stringify([nextDeadline, replies.flat().map(packReply), this.machine.publication?.messages]),
+        };
     }
   }
 

@@ -17,7 +17,7 @@ export const PEER_ANSWER = 65;
 
 /**
  * The time after which a member that has not answered a request counts as slow. The pending requests to that member then resolve
- * with undefined, except those with `waitsIfSlow`.
+ * with undefined.
  */
 const SLOW_MS = 1000;
 /**
@@ -34,7 +34,6 @@ const PAUSE_MS_MAX = SLOW_MS / 2;
 
 interface Request {
   readonly body: unknown;
-  readonly waitsIfSlow: boolean;
   resolve(answer: unknown): void;
 }
 
@@ -61,15 +60,10 @@ export class LinkedPeers implements Peers {
     };
   }
 
-  request(
-    service: string,
-    member: MemberNumber,
-    body: unknown,
-    { waitsIfSlow = false }: Partial<Request> = {},
-  ): Promise<unknown> {
+  request(service: string, member: MemberNumber, body: unknown): Promise<unknown> {
     const peer = this.#linked.has(member) ? this.#peers.get(member) : undefined;
     return new Promise((resolve) =>
-      peer === undefined ? resolve(undefined) : peer.add({ body: [service, body], waitsIfSlow, resolve }),
+      peer === undefined ? resolve(undefined) : peer.add({ body: [service, body], resolve }),
     );
   }
 
@@ -171,7 +165,7 @@ class Peer {
   }
 
   add(request: Request): void {
-    if (this.#isSlow && !request.waitsIfSlow) request.resolve(undefined);
+    if (this.#isSlow) request.resolve(undefined);
     else if (this.#requests.push(request) === 1) this.#sendFirst();
   }
 
@@ -202,8 +196,9 @@ class Peer {
     this.#send(PEER_REQUEST, this.#requests[0]!.body);
     this.#timer = setTimeout(() => {
       this.#isSlow = true;
-      for (const { resolve, waitsIfSlow } of this.#requests) if (!waitsIfSlow) resolve(undefined);
-      this.#requests = this.#requests.filter(({ waitsIfSlow }, at) => waitsIfSlow || at === 0);
+      for (const { resolve } of this.#requests) resolve(undefined);
+      // The late answer belongs to the first request.
+      this.#requests = this.#requests.slice(0, 1);
     }, SLOW_MS).unref();
   }
 }

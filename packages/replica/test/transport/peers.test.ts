@@ -38,18 +38,18 @@ async function link() {
 it("requests to a slow member end without an answer, and its late answer goes to no other request", async () => {
   const { peers, receive, sent } = await link();
   const early = [peers.request("echo", 1, 1), peers.request("echo", 1, 2)];
-  const patient = peers.request("echo", 1, 3, { waitsIfSlow: true });
   vi.runAllTimers();
   expect(await Promise.all([...early, peers.request("echo", 1, 4)])).toEqual([undefined, undefined, undefined]);
   expect(sent).toEqual(['["echo",1]']);
   receive(PEER_ANSWER, "10");
+  const later = peers.request("echo", 1, 3);
   receive(PEER_ANSWER, "30");
-  expect([sent, await patient]).toEqual([['["echo",1]', '["echo",3]'], 30]);
+  expect([sent, await later]).toEqual([['["echo",1]', '["echo",3]'], 30]);
 });
 
 it("requests end when their link ends", async () => {
   const { events, peers } = await link();
-  const request = peers.request("echo", 1, 1, { waitsIfSlow: true });
+  const request = peers.request("echo", 1, 1);
   events.down(1);
   expect([await request, await peers.request("echo", 1, 2), vi.getTimerCount()]).toEqual([undefined, undefined, 0]);
 });

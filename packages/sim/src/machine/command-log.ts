@@ -98,7 +98,10 @@ export class CommandLog {
     if (reply === POSTPONED) this.postponed += 1;
     if (reply === POSTPONED || name === RESUME) return { command: name, fresh: false };
     // Replicas and the operator repeat these commands until they see the result.
-    if (/^(MEMBER\.|LEVEL\.|ETH\.(READY|ATTEST) )/.test(name) || name.startsWith(`VOTE.OPEN ${OPERATORS_PANEL}`))
+    if (
+      /^(MEMBER\.|LEVEL\.|SUBSCRIBERS\.|ETH\.(READY|ATTEST) )/.test(name) ||
+      name.startsWith(`VOTE.OPEN ${OPERATORS_PANEL}`)
+    )
       return { command: name, fresh: false };
     // The refusal of an ordered command concerns only this attempt.
     if (command.session?.order !== undefined && (isRejection(reply, true) || refusalCode(reply) === "WINDOW"))

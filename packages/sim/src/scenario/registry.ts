@@ -28,6 +28,7 @@ import { unseatedMemberAnswers } from "./named/selected-members.ts";
 import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
 import { STALLS } from "./named/stalls.ts";
 import { STOLEN_KEYS } from "./named/stolen-keys.ts";
+import { SUBSCRIBERS } from "./named/subscribers.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
 import { PATCHES } from "./patches.ts";
 import { randomForgeryScenario } from "./random-forgeries.ts";
@@ -80,6 +81,7 @@ export const SCENARIOS: readonly Scenario[] = [
   fullBlocks,
   fullBlocksInTurn,
   ...MACHINE,
+  ...SUBSCRIBERS,
 ];
 
 /** The name of the default scenario. */

@@ -8,7 +8,10 @@ const caller = {
     JSON.stringify(Number(number) < 5 ? null : { transactions: [number] }),
 } as unknown as Caller;
 
-it.each(["headers", "transactions"] as const)("a cursor of %s fails instead of skipping a pruned block", async (kind) => {
-  expect(await new Cursor({ kind }, 4).advance(caller, 7)).toHaveLength(3);
-  await expect(new Cursor({ kind }, 3).advance(caller, 7)).rejects.toThrow("block 4 is no longer kept");
-});
+it.each(["headers", "transactions"] as const)(
+  "a cursor of %s fails instead of skipping a pruned block",
+  async (kind) => {
+    expect(await new Cursor({ kind }, 4).advance(caller, 7)).toHaveLength(3);
+    await expect(new Cursor({ kind }, 3).advance(caller, 7)).rejects.toThrow("block 4 is no longer kept");
+  },
+);

@@ -59,7 +59,8 @@ export class Cursor {
     while (number < to && items.length < HASHES_MAX) {
       const block = JSON.parse(await caller.queryLocally(method, [quantity(++number)]));
       // A snapshot or a slow client can leave the cursor behind the oldest block.
-      if (block === null) throw new RpcError(SERVER_ERROR, `pruned history unavailable; block ${number} is no longer kept`);
+      if (block === null)
+        throw new RpcError(SERVER_ERROR, `pruned history unavailable; block ${number} is no longer kept`);
       items = items.concat(isOfHeaders ? block : block.transactions);
     }
     this.position = number;

@@ -28,6 +28,7 @@ const WORDS = {
 
   // Subcommands and messages
   channelTooLong: "ERR channel exceeds the maximum of {0} bytes",
+  subscriberShares: "ERR the replica has reached its limit for numbers of subscribers",
   unknownSubcommand: "ERR unknown subcommand '{0}'. Try {1} HELP.",
   subcommandSyntax: "ERR unknown subcommand or wrong number of arguments for '{0}'. Try {1} HELP.",
 

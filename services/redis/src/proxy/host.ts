@@ -15,6 +15,8 @@ export interface ProxyCounts {
   switches: number;
   /** The number of requests that the proxy has answered with an error of its own. */
   givenUp: number;
+  /** The number of subscribers that the proxy has closed, because no replica could continue their messages. */
+  closedSubscribers: number;
 }
 
 export interface ProxyHost {

@@ -2,7 +2,7 @@
 
 import { type ByteString, byteString, copyOf, quote, type ScriptRun } from "@quorate/machine";
 import type { RunningReplica, Words } from "@quorate/server";
-import type { Pushes } from "./pushes.ts";
+import type { Pushes } from "../pubsub/pushes.ts";
 import type { Route } from "./router.ts";
 import { withoutSecrets } from "./secret-words.ts";
 import type { ClientView } from "./server-command.ts";

@@ -1,10 +1,10 @@
-// The parameters of CONFIG GET and CONFIG SET. Each replica has its own, until it restarts. Only the limit for the data and
-// `import-mode` are replicated.
+// The parameters of CONFIG GET and CONFIG SET. Each replica has its own, until it restarts. Those of
+// replicated-parameters.ts are the exception.
 //
 // Most parameters of Redis concern the memory layout or files of one server. They can be set, because programs set them, and
 // have no effect. A parameter whose effect a program would miss is refused.
 import { type ByteString, CommandError, DATABASES, EVICTION_POLICIES } from "@quorate/machine";
-import { isReplicated, type ReplicatedParameter } from "./replicated-parameters.ts";
+import { ALL_KEY_EVENTS } from "../pubsub/key-events.ts";
 
 interface Parameter {
   readonly value: string;
@@ -96,7 +96,7 @@ const EVENT_CLASSES = "g$lshzxetd";
  * `EVENT_CLASSES`, and `A` replaces the full set.
  */
 const KEY_EVENTS: Parameter = {
-  value: "AKE",
+  value: ALL_KEY_EVENTS,
   parse(text) {
     if (!/^[KEAg$lshzxetdn]*$/.test(text)) return refusal("Invalid event class character. Use 'Ag$lshzxeKEtdn'.");
     const isAll = text.includes("A") || [...EVENT_CLASSES].every((each) => text.includes(each));
@@ -206,8 +206,8 @@ const ALIASES: Readonly<Record<string, string>> = {
 };
 
 interface ParameterOptions {
-  /** Returns the current value of a parameter that is stored in the replicated state instead of in this server. */
-  readonly replicated: (name: ReplicatedParameter) => string;
+  /** Returns the current value of a parameter if it is stored in the replicated state instead of in this server. */
+  readonly replicated: (name: string) => string | undefined;
   /** Called after parameters have been set, as by CONFIG SET. */
   readonly onSet: () => void;
 }
@@ -226,12 +226,7 @@ export class Parameters {
 
   get(name: string): string {
     const own = ALIASES[name] ?? name;
-    if (isReplicated(own)) return this.#options.replicated(own);
-    return this.#values.get(own) ?? this.#parameters[own]!.value;
-  }
-
-  isSet(name: string): boolean {
-    return this.#values.has(name);
+    return this.#options.replicated(own) ?? this.#values.get(own) ?? this.#parameters[own]!.value;
   }
 
   number(name: string): number {
@@ -242,9 +237,9 @@ export class Parameters {
     return [...Object.keys(this.#parameters), ...Object.keys(ALIASES)].toSorted();
   }
 
-  /** Sets all given parameters, or throws and sets none. It only validates those of the replicated state, such as `maxmemory`. */
+  /** Sets all given parameters, or throws and sets none. That has no effect on those of the replicated state. */
   set(pairs: Pairs): void {
-    for (const [name, value] of this.parse(pairs)) if (!isReplicated(name)) this.#values.set(name, value);
+    for (const [name, value] of this.parse(pairs)) this.#values.set(name, value);
     this.#options.onSet();
   }
 

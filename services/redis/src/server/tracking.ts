@@ -21,11 +21,12 @@ import {
   withoutTenant,
 } from "@quorate/machine";
 import type { RunningReplica, Words } from "@quorate/server";
-import { byTenant, type Pushes } from "./pushes.ts";
+import { bytesOfChanges, tenantOf } from "../pubsub/delivery.ts";
+import { byTenant, type Pushes } from "../pubsub/pushes.ts";
+import type { Subscriptions } from "../pubsub/subscriptions.ts";
 import { array, bulk, integer } from "./replies.ts";
 import { writePush } from "./resp-writer.ts";
 import type { ClientView } from "./server-command.ts";
-import { bytesOfChanges, type Subscriptions, tenantOf } from "./subscriptions.ts";
 
 export interface TrackingOptions {
   /** The ID of the client that gets the invalidation messages; 0 means the tracking client itself. */

@@ -38,15 +38,20 @@ const CLUSTERS: Readonly<Record<string, () => Promise<{ cluster: ProcessCluster;
   },
 };
 
-/** Starts a program that prints the reply to each INCR. Any other line than the next number is an error, a duplicate or a loss. */
+/**
+ * Starts a program that publishes the reply to each INCR, and prints both that reply and the message that its subscriber gets. Any
+ * other line than the next number is an error, a duplicate or a loss.
+ */
 function startCounter(name: string, command: readonly string[], problems: string[]) {
-  const counter = { count: 0, pauseMs: 0, at: 0 };
+  const counter = { count: 0, received: 0, pauseMs: 0, at: 0 };
   const child = startProcess(command, { cwd: CLIENTS, stdio: "pipe" });
   let errors = "";
   child.stderr!.on("data", (text) => (errors = `${errors}${text}`.slice(-2000)));
   child.on("close", () => problems.push(`${name} has ended: ${errors}`));
   createInterface(child.stdout!).on("line", (line) => {
-    if (line !== String(counter.count + 1)) problems.push(`${name}: ${line} after ${counter.count}`);
+    if (line === `message ${counter.received + 1}`) return void counter.received++;
+    if (line !== String(counter.count + 1))
+      problems.push(`${name}: ${line} after ${counter.count} and message ${counter.received}`);
     const at = performance.now();
     Object.assign(counter, { count: Number(line), pauseMs: Math.max(counter.pauseMs, at - counter.at), at });
   });
@@ -85,7 +90,9 @@ describe.runIf(WITH_LARGE_PROGRAMS)("behind the proxy", { timeout: TEST_MS }, ()
     );
     const progress = async (): Promise<void> => {
       const before = counters.map(({ count }) => count);
-      const isDone = () => problems.length > 0 || counters.every(({ count }, at) => count > before[at]! + 50);
+      const isDone = () =>
+        problems.length > 0 ||
+        counters.every(({ count, received }, at) => Math.min(count, received) > before[at]! + 50);
       await waitUntil(isDone, "progress", WAIT_MS);
       expect(problems).toEqual([]);
     };
@@ -102,8 +109,9 @@ describe.runIf(WITH_LARGE_PROGRAMS)("behind the proxy", { timeout: TEST_MS }, ()
       }
       const pauseMs = Math.round(Math.max(...counters.map((counter) => counter.pauseMs)));
       console.log(`${title}, ${name}: the longest pause was ${pauseMs} ms`);
-      expect((await proxy.metric("switches_total"))[0]).toBeGreaterThanOrEqual(switches + counters.length);
+      expect((await proxy.metric("switches_total"))[0]).toBeGreaterThanOrEqual(switches + 2 * counters.length);
     }
+    expect(await proxy.metric("closed_subscribers_total")).toEqual([0]);
   });
 
   it("Sidekiq runs each of 10,000 jobs once in 20 faults", async () => {

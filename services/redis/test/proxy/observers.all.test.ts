@@ -27,13 +27,17 @@ it("the proxy prefers an observer that has caught up, and goes on serving if all
 
   await slowDown(0);
   await waitUntil(() => replicas[1]!.hasCaughtUp);
-  const subscriber = await RespClient.connect(port);
-  await ask(subscriber, "SUBSCRIBE news");
+  // The reports of a subscriber would cause commits, and an observer that applies commits is not slow.
+  const listener = await RespClient.connect(port);
+  await ask(listener, "HELLO 3; CLIENT TRACKING ON BCAST");
   expect(replicas.map(({ links }) => links)).toEqual([0, 1]);
 
   await slowDown(1);
   await afterChecks(proxy, 3);
   expect([proxy.isReady, proxy.counts.switches]).toEqual([true, 0]);
-  expect(await ask(await RespClient.connect(port), "INCR n; PUBLISH news hello")).toMatch(/^:1; :\d$/);
-  expect(await subscriber.reply()).toBe('["message" "news" "hello"]');
+  expect(await ask(await RespClient.connect(port), "INCR n")).toBe(":1");
+  expect(await listener.reply()).toBe('>["invalidate" ["n"]]');
+  await ask(listener, "SUBSCRIBE news");
+  expect(await ask(await RespClient.connect(cluster.redisPort(0)), "PUBLISH news hello")).toBe(":1");
+  expect(await listener.reply()).toBe('>["message" "news" "hello"]');
 });

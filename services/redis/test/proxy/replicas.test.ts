@@ -72,7 +72,7 @@ it.each([{ state: "slow" }, { hasCaughtUp: false }] as const)(
   },
 );
 
-it("the proxy adopts only a cluster that has replaced its own, and sends it no old write", async () => {
+it("the proxy adopts only a cluster that has replaced its own, and sends it no old write or subscriber", async () => {
   let log = "";
   const logger = { ...SILENT, warn: (...entry: unknown[]) => void (log += JSON.stringify(entry)) };
   const [test, next] = [await openTestProxy({ relays: 2, logger }), await openTestServer()];
@@ -85,6 +85,8 @@ it("the proxy adopts only a cluster that has replaced its own, and sends it no o
     relay.revive();
   };
   const client = await withOpenWrite(test, "requests");
+  const subscriber = await test.connect();
+  await ask(subscriber, "SUBSCRIBE news");
   Object.assign(next.replica.genesis, { clusterId: newId, restoredFrom: oldId });
   move(second, next.port);
   await logged("stop all replicas of the old one");
@@ -100,6 +102,7 @@ it("the proxy adopts only a cluster that has replaced its own, and sends it no o
   Object.assign(next.replica.genesis, { restoredFrom: oldId });
   await logged("adopted a restored cluster");
   expect([await client.end(), await ask(await test.connect(), "INCR n")]).toEqual(["", ":1"]);
+  expect([await ask(await test.connect(), "PUBLISH news restored"), await subscriber.end()]).toEqual([":0", ""]);
 
   for (const relay of test.relays) move(relay, oldPort);
   await logged(`${oldId}, not ${newId}; to use that cluster, restart the proxy`);

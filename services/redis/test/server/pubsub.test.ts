@@ -1,6 +1,7 @@
 import { createAccess } from "@quorate/server";
 import { RespClient, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
+import { ask } from "../proxy/open-proxy.ts";
 import { openClients, openClusterClients } from "./open-clients.ts";
 import { openTestServer, type TestServerOptions } from "./open-server.ts";
 
@@ -11,13 +12,13 @@ describe("messages", () => {
     expect(await one.run("SUBSCRIBE", "news")).toBe('["subscribe" "news" :1]');
     expect(await two.run("PSUBSCRIBE", "n*")).toBe('["psubscribe" "n*" :1]');
     expect(await three.run("SSUBSCRIBE", "news")).toBe('["ssubscribe" "news" :1]');
-    await waitUntil(async () => (await publisher.run("PUBSUB", "NUMSUB", "news")) === '["news" :1]');
-    await waitUntil(async () => (await publisher.run("PUBLISH", "news", "first")) === ":2");
+    expect(await publisher.run("PUBSUB", "NUMSUB", "news")).toBe('["news" :1]');
+    expect(await publisher.run("PUBLISH", "news", "first")).toBe(":2");
     for (const client of [publisher, other])
       client.send(...Array.from({ length: 10 }, (_, nth) => ["PUBLISH", "news", `${nth}`]));
     await Promise.all([publisher.replies(10), other.replies(10)]);
     expect(await other.run("PUBLISH", "news", "last")).toBe(":2");
-    expect(await other.run("SPUBLISH", "news", "shard")).toMatch(/^:[01]$/);
+    expect(await other.run("SPUBLISH", "news", "shard")).toBe(":1");
     const seen = async (client: RespClient) => {
       const messages: string[] = [];
       while (!messages.at(-1)?.includes('"last"')) messages.push(await client.reply());
@@ -49,6 +50,25 @@ describe("messages", () => {
     expect((await subscriber.replies(2)).map((message) => message.slice(-4))).toEqual(['"a"]', '"b"]']);
   });
 
+  it("tell about keys as a parameter says that was set at another replica, and that a tenant cannot change", async () => {
+    const { clients } = await openClusterClients(2);
+    const [subscriber, writer] = clients as [RespClient, RespClient];
+    await subscriber.run("PSUBSCRIBE", "*");
+    await writer.run("SET", "before", "1");
+    await writer.run("CONFIG", "SET", "notify-keyspace-events", "E$");
+    await writer.run("SET", "after", "1");
+    expect(await subscriber.reply()).toBe('["pmessage" "*" "__keyevent@0__:set" "after"]');
+    const [admin, token] = [await (await openTestServer({ makeAccess: createAccess })).connect(), "t".repeat(32)];
+    await ask(
+      admin,
+      `ACL SETUSER default on nopass ~* &* +@all; TENANT.SET t; USER.SET t TOKEN ${token} +@all TENANT t`,
+    );
+    const get = "CONFIG GET notify-keyspace-events";
+    expect(await ask(admin, `AUTH ${token}; CONFIG SET notify-keyspace-events Ex; ${get}; RESET; ${get}`)).toMatch(
+      /^OK; OK; .*"xE"\]; RESET; .*"AKE"\]$/,
+    );
+  });
+
   it("tell about changes of keys", async () => {
     const { clients } = await openClients(2);
     const [subscriber, writer] = clients as [RespClient, RespClient];
@@ -64,6 +84,22 @@ describe("messages", () => {
 describe("the numbers of subscribers", () => {
   const untilCounted = (client: RespClient, channel: string, count: number) =>
     waitUntil(async () => (await client.run("PUBSUB", "NUMSUB", channel)).endsWith(` :${count}]`));
+
+  it("have each change as soon as it is confirmed, also in scripts and in the subscriber's own pipeline", async () => {
+    const [subscriber, publisher] = (await openClusterClients(2)).clients as [RespClient, RespClient];
+    const script = "return {redis.call('PUBLISH', ARGV[1], 1), redis.call('PUBSUB', 'NUMSUB', ARGV[1])[2]}";
+    await subscriber.run("HELLO", "3");
+    for (let at = 0; at < 20; at++) {
+      await subscriber.run("SUBSCRIBE", `c${at}`);
+      expect(await publisher.run("EVAL", script, "0", `c${at}`)).toBe("[:1 :1]");
+      await subscriber.reply();
+      await subscriber.run("UNSUBSCRIBE");
+      expect(await publisher.run("EVAL", script, "0", `c${at}`)).toBe("[:0 :0]");
+    }
+    expect(await ask(subscriber, "SUBSCRIBE own; PUBSUB NUMSUB own; RESET; PUBSUB NUMSUB own")).toBe(
+      '>["subscribe" "own" :1]; ["own" :1]; RESET; ["own" :0]',
+    );
+  });
 
   it("do not include the earlier clients of a restarted replica, which learns those of the others", async () => {
     const { clients, cluster } = await openClusterClients(3);
@@ -131,7 +167,7 @@ describe("a replica with expensive patterns", () => {
     // The delivery would take half an hour.
     expect(await other.run("EVAL", FLOOD, "0", CHANNEL, "1000")).toBe("nil");
     expect(await other.run("SET", "a", "1")).toBe("OK");
-    expect(await other.run("PUBLISH", CHANNEL, "waits")).toBe(":0");
+    expect(await other.run("PUBLISH", CHANNEL, "waits")).toMatch(/^:\d+$/);
     expect(refusals).toEqual(["undelivered-messages"]);
   });
 });

@@ -8,7 +8,8 @@ import type { ByteString } from "../../base/byte-string.ts";
 import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { isTenant } from "../../base/database-names.ts";
 import { errors, syntaxError, wrongArity } from "../../base/errors.ts";
-import { array, bulk, integer, OK, type Reply } from "../../base/reply.ts";
+import { Unpacker, varint } from "../../base/packing.ts";
+import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
 import { dataBytes } from "../../keys/databases.ts";
 import { exceedsLimit } from "../../keys/eviction.ts";
 import { EVICTION_POLICIES } from "../../keys/key-uses.ts";
@@ -40,6 +41,18 @@ export function stepLimitArgument(arg: ByteString): number {
 
 /** The record in which an import stores its position in the source. The end of import mode deletes it. */
 export const IMPORT_POSITION = { kind: { name: "settings" }, key: "import" } as const;
+
+/**
+ * The record with the last revision before the setting of keyspace notifications has changed, and with its value. Only servers use
+ * the setting.
+ */
+const KEY_EVENTS = { kind: IMPORT_POSITION.kind, key: "key-events" } as const;
+const DEFAULT = "DEFAULT";
+
+function readKeyEvents(context: KernelContext): { readonly revision: number; readonly flags: ByteString } {
+  const from = new Unpacker(context.records(KEY_EVENTS.kind).get(KEY_EVENTS.key) ?? varint(0) + DEFAULT);
+  return { revision: from.varint(), flags: from.rest() };
+}
 
 const SETTINGS: readonly Setting[] = [
   {
@@ -96,6 +109,20 @@ const SETTINGS: readonly Setting[] = [
       if (meta.isImporting === 0) meta.isFull = 0;
     },
   },
+  {
+    name: "notify-keyspace-events",
+    valueCount: 1,
+    get(context) {
+      const { flags, revision } = readKeyEvents(context);
+      return array([flags === DEFAULT ? NULL : bulk(flags), integer(revision)]);
+    },
+    set(context, [value]) {
+      const flags = word(value) === "default" ? DEFAULT : value!;
+      if (flags !== DEFAULT && !/^[KEAg$lshzxetdn]{0,16}$/.test(flags)) throw syntaxError();
+      if (flags !== readKeyEvents(context).flags)
+        context.records(KEY_EVENTS.kind).put(KEY_EVENTS.key, varint(context.meta.revision) + flags);
+    },
+  },
 ];
 const NAMES = SETTINGS.map(({ name }) => name);
 
@@ -116,7 +143,7 @@ export const settingCommands: BuiltInFamily = {
       flags: ["readonly", "fast"],
       keys: NO_KEYS,
       summary:
-        "Returns a setting of the cluster. `memory-limit` returns the limit in bytes, the eviction policy, the current size of the keys and values, and the number of evicted keys; a key counts with its name, its value and 64 bytes. `step-limit` returns the limit of the calling user, and the setting of the cluster. In Byzantine mode, the default step limit depends on the member's stake, and a read shows the limit of an average member. `rate-limit` returns the bytes per second, and `import-mode` yes or no.",
+        "Returns a setting of the cluster. `memory-limit` returns the limit in bytes, the eviction policy, the current size of the keys and values, and the number of evicted keys; a key counts with its name, its value and 64 bytes. `step-limit` returns the limit of the calling user, and the setting of the cluster. In Byzantine mode, the default step limit depends on the member's stake, and a read shows the limit of an average member. `rate-limit` returns the bytes per second, and `import-mode` yes or no. `notify-keyspace-events` returns its flags, or null by default, and the last revision before they changed.",
       syntax: `SETTING.GET <${NAMES.join(" | ")}>`,
       examples: [
         { run: "SET a 1", reply: "OK" },
@@ -139,8 +166,8 @@ export const settingCommands: BuiltInFamily = {
       rules: { alias: "config|set" },
       keys: NO_KEYS,
       summary:
-        "Changes a setting on all replicas. Further settings may follow, each with its values. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `KEEP` leaves the limit or the policy as it is. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. The share of each member is proportional to its stake. `import-mode yes` suspends eviction, and the expiry of keys that belong to no tenant, while another server is the source of the data. The permission rule `+config|set` covers this command too.",
-      syntax: `SETTING.SET {memory-limit {bytes | KEEP} <${EVICTION_POLICIES.join(" | ")} | KEEP> | step-limit steps | rate-limit bytes | import-mode <yes | no>}`,
+        "Changes a setting on all replicas. Further settings may follow, each with its values. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `KEEP` leaves the limit or the policy as it is. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. The share of each member is proportional to its stake. `import-mode yes` suspends eviction, and the expiry of keys that belong to no tenant, while another server is the source of the data. `notify-keyspace-events` selects keyspace notifications with the flags of Redis; by default, clients get those to whose channels they subscribe by name. The permission rule `+config|set` covers this command too.",
+      syntax: `SETTING.SET {memory-limit {bytes | KEEP} <${EVICTION_POLICIES.join(" | ")} | KEEP> | step-limit steps | rate-limit bytes | import-mode <yes | no> | notify-keyspace-events {flags | DEFAULT}}`,
       examples: [
         { run: "SETTING.SET memory-limit 1000000 allkeys-lru", reply: "OK" },
         { run: "SETTING.SET memory-limit 2000000 KEEP", reply: "OK" },
@@ -150,6 +177,8 @@ export const settingCommands: BuiltInFamily = {
         { run: "SETTING.GET step-limit", reply: "1) (integer) 1000000\n2) (integer) 1000000" },
         { run: "SETTING.SET step-limit 0", reply: "OK" },
         { run: "SETTING.SET import-mode no", reply: "OK" },
+        { run: "SETTING.SET notify-keyspace-events Ex", reply: "OK" },
+        { run: "SETTING.SET notify-keyspace-events DEFAULT", reply: "OK" },
       ],
       run(context, args) {
         for (let at = 0; at < args.length; ) {

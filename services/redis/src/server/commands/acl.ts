@@ -113,12 +113,13 @@ function listCategories({ replica, routes }: ServerView, category: ByteString | 
   return array(found);
 }
 
-function dryRun({ server }: CommandCall, [name = "", ...words]: readonly ByteString[]): Reply {
+function dryRun({ client, server }: CommandCall, [name = "", ...words]: readonly ByteString[]): Reply {
   const permissions = permissionsOf(server, name);
   if (permissions === undefined) return error(`ERR User '${name.slice(0, 128)}' not found`);
   const route = server.routes.find((each) => each.name === words[0]!.toLowerCase());
   if (route === undefined) return error(`ERR Command '${words[0]!.slice(0, 128)}' not found`);
-  const translated = route.name === "memory" ? route.serverCommand?.translate?.(words.slice(1), server) : undefined;
+  const translated =
+    route.name === "memory" ? route.serverCommand?.translate?.(words.slice(1), server, client) : undefined;
   const command =
     translated === undefined ? route.permissionFor(words.slice(1)) : server.replica.commands.get(route.name)!;
   if (!arityFits(command, words.length)) return wrongArity(route.name);

@@ -73,7 +73,9 @@ const reset: ServerCommand = {
   inTransaction: "run",
   run({ client, onAnswered, server }) {
     client.connection.reset();
+    const wasSubscribed = server.subscriptions.has(client);
     server.subscriptions.removeAll(client);
+    if (wasSubscribed) client.holdUntilCounted();
     server.tracking.stop(client);
     server.monitors.remove(client);
     client.name = "";

@@ -250,17 +250,17 @@ const config: ServerCommand = {
   arity: -2,
   group: "server",
   summary:
-    "Returns and sets parameters of this replica. Most have no effect. `maxmemory`, `maxmemory-policy` and `import-mode` concern all replicas.",
+    "Returns and sets parameters of this replica. Most have no effect. `maxmemory`, `maxmemory-policy`, `notify-keyspace-events` and `import-mode` concern all replicas.",
   syntax: "CONFIG subcommand [argument ...]",
   subcommands: ["get", "set", "resetstat", "rewrite", "help"],
   need: ([subcommand]) => (subcommand?.toLowerCase() === "get" ? "rules" : "replica-admin"),
   isForTenants: ([subcommand]) => subcommand?.toLowerCase() === "set",
-  translate([subcommand, ...args], server) {
+  translate([subcommand, ...args], server, client) {
     if (subcommand?.toLowerCase() !== "set" || args.length % 2 === 1) return undefined;
     if (args.length === 2 && args[0]!.toLowerCase() === "requirepass")
       return ["USER.RULES", DEFAULT_USER, "on", "resetpass", args[1] === "" ? "nopass" : `>${args[1]}`];
     try {
-      return settingWords(server.parametersOf(0).parse(pairsOf(args)));
+      return settingWords(server.parametersOf(0).parse(pairsOf(args)), client.connection.tenant);
     } catch (failure) {
       // `run` reports a wrong value, after the check of the permission.
       if (failure instanceof CommandError) return undefined;
@@ -270,7 +270,7 @@ const config: ServerCommand = {
   finish(call, translated) {
     const [{ client, server }, args] = [call, call.args.slice(1)];
     if (translated[0] !== "SETTING.SET") return keepSignedIn(client, translated);
-    if (pairsOf(args).every(([name]) => isReplicated(name.toLowerCase()))) return undefined;
+    if (pairsOf(args).every(([name]) => isReplicated(name.toLowerCase(), client.connection.tenant))) return undefined;
     // A user can have SETTING.SET without CONFIG SET.
     const permission = server.routes.find(({ name }) => name === "config")!.permissionFor(call.args);
     const words = ["CONFIG", "SET"].map(bytesOf);

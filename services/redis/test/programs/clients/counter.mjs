@@ -2,12 +2,19 @@
 import { setTimeout as pause } from "node:timers/promises";
 
 const [name, url] = process.argv.slice(2);
-const redis =
-  name === "ioredis"
-    ? new (await import("ioredis6")).Redis(url)
-    : await (await import("redis")).createClient({ url }).connect();
-redis.on("error", (error) => console.log(error.message));
+async function connect() {
+  const client =
+    name === "ioredis"
+      ? new (await import("ioredis6")).Redis(url)
+      : await (await import("redis")).createClient({ url }).connect();
+  return client.on("error", (error) => console.log(error.message));
+}
+const [redis, subscriber] = [await connect(), await connect()];
+const receive = (message) => console.log(`message ${message}`);
+if (name === "ioredis") await subscriber.on("message", (_, message) => receive(message)).subscribe(name);
+else await subscriber.subscribe(name, receive);
 for (;;) {
-  console.log(String(await redis.incr(name)));
+  const count = String(await redis.incr(name));
+  console.log((await redis.publish(name, count)) > 0 ? count : "no subscriber");
   await pause(2);
 }

@@ -1,0 +1,171 @@
+// The part of each replica in the numbers of subscribers (docs/decisions/0051). A server reports its numbers in a series of numbered
+// reports, and the state keeps them as the share of that series. The totals are the sums of all shares.
+//
+// A share ends if it is doubted, and gets no report for some seconds. A member doubts a share whose server does not answer it. The
+// server of an observer cannot be asked, so its share is always doubted. A doubt alone changes no number, so any member may raise
+// one. Without a doubt, no deadline is set, and the cluster stays idle.
+import type { MemberNumber } from "@quorate/core";
+import {
+  type ByteString,
+  type CommandContext,
+  type DeadlineKind,
+  type HostRecords,
+  PATTERN_BYTES_MAX,
+  sized,
+  type Turn,
+  Unpacker,
+  varint,
+  withoutTenant,
+} from "@quorate/machine";
+import { errors } from "../errors.ts";
+import { addToTotal, KINDS, numberIn, RECORDS, recordsAfter, type SubscriptionKind } from "./totals.ts";
+
+/** A name has the prefix of its tenant. */
+export type Count = readonly [kind: SubscriptionKind, name: ByteString, count: number];
+
+export interface Report {
+  readonly replica: MemberNumber;
+  readonly isOfObserver: boolean;
+  readonly series: ByteString;
+  readonly number: number;
+  /** The last report that the server knows to be applied; 0 if there is none. */
+  readonly base: number;
+  readonly counts: readonly Count[];
+}
+
+export interface Share {
+  readonly replica: MemberNumber;
+  readonly series: ByteString;
+  /** The number of the last applied report. */
+  number: number;
+  bytes: number;
+  /** 0 without a doubt, and otherwise one more than the number of checks since the doubt. */
+  misses: number;
+}
+
+/**
+ * The size limit of a share. It only bounds a Byzantine member: a server accepts at most `SUBSCRIPTIONS_BYTES_MAX` of subscriptions,
+ * and estimates each of them at more than twice its size here. So the state has room for each subscription that a server accepts.
+ */
+const SHARE_BYTES_MAX = 128 * 1024 * 1024;
+export const SUBSCRIPTIONS_BYTES_MAX: number = 2 * SHARE_BYTES_MAX;
+const COUNT_BYTES = 192;
+const SHARES_PER_REPLICA_MAX = 4;
+
+const CHECK = "redis.subscribers-check";
+const CHECK_MS = 1000;
+/** A share ends at the fourth check after its doubt. */
+const MISSES_MAX = 4;
+/** A check that is this late has waited for the end of an outage. No report could be applied meanwhile. */
+const OUTAGE_MS = 2000;
+const PAGE_SIZE = 64;
+const SHARES = "";
+
+export const hasEnded = ({ misses }: Share): boolean => misses > MISSES_MAX;
+const isDoubted = ({ misses }: Share): boolean => misses > 0;
+const prefixOf = ({ replica, series }: Share): ByteString => `o${varint(replica)}${sized(series)}`;
+
+export function readShares(context: CommandContext): Share[] {
+  const shares: Share[] = [];
+  for (const from = new Unpacker(context.records(RECORDS).get(SHARES) ?? ""); !from.done; ) {
+    context.meter.unpack(5);
+    const [replica, series] = [from.varint(), from.sized()];
+    shares.push({ replica, series, number: from.varint(), bytes: from.varint(), misses: from.varint() });
+  }
+  return shares;
+}
+
+function writeShares(records: HostRecords, shares: readonly Share[]): void {
+  const pack = ({ bytes, misses, number, replica, series }: Share): ByteString =>
+    varint(replica) + sized(series) + varint(number) + varint(bytes) + varint(misses);
+  if (shares.length === 0) records.delete(SHARES);
+  else records.put(SHARES, shares.map(pack).join(""));
+}
+
+/** Writes the shares after a command. The first doubt starts the checks, which go on until one of them finds none. */
+function saveShares(context: CommandContext, shares: readonly Share[]): void {
+  const records = context.records(RECORDS);
+  writeShares(records, shares);
+  if (!shares.some(isDoubted) || records.get(CHECK) !== undefined) return;
+  records.put(CHECK, "");
+  records.setDeadline(CHECK, "", context.start + CHECK_MS);
+}
+
+export function doubt(context: CommandContext, replica: MemberNumber, series: ByteString): void {
+  const shares = readShares(context);
+  const share = shares.find((each) => each.replica === replica && each.series === series);
+  if (share === undefined || isDoubted(share)) return;
+  share.misses = 1;
+  saveShares(context, shares);
+}
+
+/** Applies a report. Returns false if it is out of date, or if its share lacks an earlier report. */
+export function applyReport(context: CommandContext, report: Report): boolean {
+  const { base, replica, series } = report;
+  let shares = readShares(context);
+  let share = shares.find((each) => each.replica === replica && each.series === series);
+  if (share === undefined && base === 0) {
+    // The earlier shares of the replica stay for the time of a doubt, because their subscribers may be in a switch.
+    shares = shares.filter((each) => each.replica !== replica || each.bytes > 0);
+    if (shares.filter((each) => each.replica === replica).length >= SHARES_PER_REPLICA_MAX)
+      throw errors.subscriberShares();
+    shares.push((share = { replica, series, number: 0, bytes: 0, misses: 0 }));
+  }
+  if (share === undefined || hasEnded(share) || share.number < base || share.number >= report.number) return false;
+  share.number = report.number;
+  share.misses = report.isOfObserver ? 1 : 0;
+  for (const count of report.counts) {
+    const [kind, name] = count;
+    // No PUBLISH can name a longer channel.
+    const bytesMax = kind === "pattern" ? PATTERN_BYTES_MAX : context.config.keyBytesMax;
+    if (withoutTenant(name).length <= bytesMax) setCount(context.records(RECORDS), share, count);
+  }
+  if (share.bytes > SHARE_BYTES_MAX) throw errors.subscriberShares();
+  saveShares(context, shares);
+  return true;
+}
+
+function setCount(records: HostRecords, share: Share, [kind, name, count]: Count): void {
+  const key = prefixOf(share) + varint(KINDS.indexOf(kind)) + name;
+  const before = numberIn(records.get(key));
+  if (count === before) return;
+  share.bytes += (Math.sign(count) - Math.sign(before)) * (COUNT_BYTES + 2 * name.length);
+  if (count === 0) records.delete(key);
+  else records.put(key, varint(count));
+  addToTotal(records, kind, name, count - before);
+}
+
+/** Subtracts the numbers of an ended share from the totals, as far as the turn lasts. */
+function subtract(records: HostRecords, share: Share, turn: Turn): void {
+  for (const [key] of recordsAfter(records, prefixOf(share), PAGE_SIZE)) {
+    if (!turn.takeItem()) return;
+    setCount(records, share, [KINDS[key.charCodeAt(0)]!, key.slice(1), 0]);
+  }
+}
+
+export const sharesCheck: DeadlineKind = {
+  name: CHECK,
+  run(context, { at }) {
+    const [records, shares] = [context.records(RECORDS), readShares(context)];
+    const doubted = shares.filter((share) => isDoubted(share) && !hasEnded(share));
+    const wasEnding = shares.some(hasEnded);
+    for (const share of doubted) share.misses = context.time - at >= OUTAGE_MS ? 1 : share.misses + 1;
+    writeShares(records, shares);
+    if (!wasEnding && shares.some(hasEnded)) records.setDeadline(sharesEnd.name, "", context.time);
+    // The usual lateness of the checks must not add up.
+    const next = Math.max(at + CHECK_MS, context.time + CHECK_MS / 2);
+    if (doubted.some((share) => !hasEnded(share))) records.setDeadline(CHECK, "", next);
+    else records.delete(CHECK);
+  },
+};
+
+export const sharesEnd: DeadlineKind = {
+  name: "redis.subscribers-end",
+  run(context, _, turn) {
+    const [records, shares] = [context.records(RECORDS), readShares(context)];
+    for (const share of shares.filter(hasEnded)) subtract(records, share, turn);
+    const left = shares.filter((share) => !hasEnded(share) || share.bytes > 0);
+    writeShares(records, left);
+    return { hasMore: left.some(hasEnded) };
+  },
+};

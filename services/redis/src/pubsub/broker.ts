@@ -1,0 +1,207 @@
+// Pub/Sub at one replica (docs/decisions/0051). It delivers each commit to the subscribers, replays recent commits for a subscriber
+// that a proxy has moved here, and reports the numbers of subscribers.
+//
+// Guarantee: a subscriber gets the messages of consecutive commits, each once. If this replica cannot keep that up, it calls `onGap`
+// before it delivers a later message.
+import { randomBytes } from "node:crypto";
+import { performance } from "node:perf_hooks";
+import type { CommitIndex } from "@quorate/core";
+import { bytesOf, DEFAULT_USER, type KeyChange, type Publication, tenantOfName, utf8 } from "@quorate/machine";
+import { type Counter, DEFAULT_DEADLINE_MS, type Instruments, type RunningReplica } from "@quorate/server";
+import { SUBSCRIPTIONS_BYTES_MAX } from "../module/subscribers/shares.ts";
+import { bytesOfChanges, bytesOfMessages, Delivery, type Steps, tenantOf } from "./delivery.ts";
+import { changesOf, isWanted, type KeyInterest, readKeyEvents } from "./key-events.ts";
+import { byTenant, type Pushes } from "./pushes.ts";
+import { RecentCommits, type Shortfall } from "./recent-commits.ts";
+import type { Subscriber, SubscriberLink } from "./subscriber.ts";
+import { type ReportPorts, SubscriberReports } from "./subscriber-reports.ts";
+import { Subscriptions } from "./subscriptions.ts";
+
+export interface BrokerOptions {
+  readonly replica: RunningReplica;
+  readonly pushes: Pushes;
+  readonly instruments: Instruments;
+  /** The name under which the server passes the requests of other members to `answer`. */
+  readonly service: string;
+  /** Must remove all subscribers, because the replica has passed over commits, or repeats some. */
+  onGap(): void;
+}
+
+export interface Replay {
+  readonly client: Subscriber;
+  readonly link: SubscriberLink;
+  readonly tenant: number;
+  readonly user: string;
+  readonly position: CommitIndex;
+}
+
+/** Why a subscriber cannot continue at this replica. docs/proxy.md explains the reasons. */
+export type GapReason = Shortfall | "behind" | "user-changed" | "key-events-changed" | "change-log-full";
+
+const SERIES_REQUEST = "subscribers";
+
+export class Broker {
+  readonly subscriptions: Subscriptions;
+  readonly reports: SubscriberReports;
+  readonly #options: BrokerOptions;
+  readonly #recent: RecentCommits;
+  readonly #replays: Counter;
+  readonly #stopListening: () => void;
+
+  constructor(options: BrokerOptions) {
+    const { instruments, replica } = (this.#options = options);
+    const { memory } = replica.connections.gate;
+    this.reports = new SubscriberReports(reportPorts(options));
+    this.subscriptions = new Subscriptions(
+      memory,
+      Math.min(memory.bytesMax / 2, SUBSCRIPTIONS_BYTES_MAX),
+      this.reports,
+    );
+    this.#recent = new RecentCommits(memory, replica.appliedIndex);
+    this.#stopListening = replica.onPublication((publication) => this.#receive(publication));
+    this.#replays = instruments.counter(
+      "resp_replays_total",
+      "Subscribers that a proxy has moved to this replica, by `continued` or the reason against it.",
+      ["outcome"],
+    );
+    instruments.gauge(
+      "resp_recent_message_bytes",
+      "Memory of the published messages that are kept for replays.",
+      (set) => set(this.#recent.bytes),
+    );
+  }
+
+  /** The last commit whose messages this replica has begun to deliver. */
+  get last(): CommitIndex {
+    return this.#recent.last;
+  }
+
+  /** Returns the commit up to which a tenant's subscribers have all messages; undefined during a backlog. */
+  positionOf(tenant: number): CommitIndex | undefined {
+    return this.#options.pushes.isBehind(tenant) ? undefined : this.last;
+  }
+
+  /** Answers the request of another member, if it concerns Pub/Sub. */
+  answer(request: unknown): string | undefined {
+    return request === SERIES_REQUEST ? this.reports.series : undefined;
+  }
+
+  /** Call it every second. */
+  check(): void {
+    this.reports.check();
+    this.#recent.sweep();
+  }
+
+  close(): void {
+    this.#stopListening();
+    this.reports.close();
+    this.subscriptions.close();
+    this.#recent.restart(this.last);
+  }
+
+  /**
+   * Sends a link the messages after a position, and lets it receive new ones in the step in which it has caught up. The caller runs
+   * the steps in the client's turns, so a replay delays no delivery. Returns the reason if the link cannot get all messages.
+   */
+  *replay({ client, link, position, tenant, user }: Replay): Generator<undefined, GapReason | undefined> {
+    let reason: GapReason | undefined = position > this.last ? "behind" : undefined;
+    let reached = position;
+    for (; reason === undefined && reached < this.last; yield) {
+      const commit = this.#recent.get(tenant, ++reached);
+      reason = typeof commit === "string" ? commit : yield* this.#replayCommit(client, tenant, user, commit);
+    }
+    this.#replays.inc({ outcome: reason ?? "continued" });
+    if (reason !== undefined) return reason;
+    link.receivesAfter = reached;
+    link.sendPosition(reached);
+    return undefined;
+  }
+
+  *#replayCommit(
+    client: Subscriber,
+    tenant: number,
+    user: string,
+    commit: Publication,
+  ): Generator<undefined, GapReason | undefined> {
+    const [{ replica }, { subscriptions }] = [this.#options, this];
+    // Any client can name a position. It must get no message from a time at which its user had other permissions, or another tenant.
+    const changedAt = replica.userChangedAt(user || DEFAULT_USER) ?? Number.POSITIVE_INFINITY;
+    if (changedAt > commit.usersRevisionBefore) return "user-changed";
+    const delivery = new Delivery(subscriptions.audienceOfClient(client), commit.index, true);
+    const interest = subscriptions.interestOf(client);
+    if (mayConcern(commit, interest)) {
+      const { flags, revision } = readKeyEvents(replica);
+      if (tenant === 0 && revision > commit.revisionBefore) return "key-events-changed";
+      for (const page of isWanted(interest, flags) ? changesOf(replica, commit) : []) {
+        if (page === undefined) return "change-log-full";
+        const changes = page.filter((change) => tenantOf(change) === tenant);
+        yield* delivery.sendKeyEvents(changes, flags);
+        yield;
+      }
+    }
+    yield* delivery.finish(commit.messages);
+    return undefined;
+  }
+
+  #receive(publication: Publication | undefined): void {
+    const [{ onGap, pushes, replica }, { subscriptions }] = [this.#options, this];
+    if (publication === undefined || publication.index !== this.last + 1) {
+      onGap();
+      this.#recent.restart(publication === undefined ? replica.appliedIndex : publication.index - 1);
+      if (publication === undefined) return;
+    }
+    const { changes, flags } = this.#keyEventsOf(publication);
+    const changesOfTenants = byTenant(changes, tenantOf);
+    const messagesOfTenants = byTenant(publication.messages, ({ channel }) => tenantOfName(channel));
+    for (const tenant of new Set([...changesOfTenants.keys(), ...messagesOfTenants.keys()])) {
+      if (!subscriptions.hasTenant(tenant)) continue;
+      const [own, messages] = [changesOfTenants.get(tenant) ?? [], messagesOfTenants.get(tenant) ?? []];
+      const delivery = new Delivery(subscriptions.audienceOfTenant(tenant), publication.index, false);
+      const steps = function* (): Steps {
+        yield* delivery.sendKeyEvents(own, flags);
+        yield* delivery.finish(messages);
+      };
+      pushes.add(tenant, steps(), bytesOfChanges(own) + bytesOfMessages(messages));
+    }
+    // A position may include this commit only now that its deliveries are queued.
+    this.#recent.add(publication, messagesOfTenants);
+  }
+
+  /** Reads the key changes of the newest commit, if a subscriber may want them. */
+  #keyEventsOf(commit: Publication): { readonly changes: readonly KeyChange[]; readonly flags?: string | undefined } {
+    const [{ onGap, replica }, { interest }] = [this.#options, this.subscriptions];
+    if (!mayConcern(commit, interest)) return { changes: [] };
+    const { flags, revision } = readKeyEvents(replica);
+    const pages = isWanted(interest, flags) ? [...changesOf(replica, commit)] : [];
+    if (pages.includes(undefined) || revision === Number.POSITIVE_INFINITY) onGap();
+    return { changes: pages.flatMap((page) => page ?? []), flags };
+  }
+}
+
+const mayConcern = ({ revision, revisionBefore }: Publication, { named, wild }: KeyInterest): boolean =>
+  revision > revisionBefore && named + wild > 0;
+
+function reportPorts({ replica, service }: BrokerOptions): ReportPorts {
+  return {
+    self: () => ({
+      number: replica.number,
+      isMember: replica.role === "member",
+      observer: replica.role === "observer" ? utf8(replica.name) : "",
+    }),
+    submit(words, answer) {
+      const submission = { words: words.map(bytesOf), user: "", notAfter: replica.now() + DEFAULT_DEADLINE_MS };
+      // With an origin of their own, reports do not wait behind the postponed commands of others.
+      replica.submit({ ...submission, origin: this }, (outcome) =>
+        answer(outcome.kind === "reply" ? outcome.reply : undefined),
+      );
+    },
+    query(words) {
+      const outcome = replica.readStale(words.map(bytesOf));
+      return outcome.kind === "reply" ? outcome.reply : undefined;
+    },
+    askSeries: (member, answer) => void replica.peers.request(service, member, SERIES_REQUEST).then(answer),
+    newSeries: () => randomBytes(9).toString("base64url"),
+    now: () => performance.now(),
+    after: (delay, run) => void (delay === 0 ? setImmediate(run) : setTimeout(run, delay).unref()),
+  };
+}

@@ -1,0 +1,105 @@
+// Which keyspace notifications clients get.
+//
+// Until `notify-keyspace-events` is set, clients get all notifications for which they subscribe by name. The parameter is part of the
+// replicated state, so a subscriber gets the same ones at each replica.
+import {
+  type ByteString,
+  bytesOf,
+  isTenant,
+  type KeyChange,
+  type Publication,
+  tenantOfName,
+  withoutTenant,
+} from "@quorate/machine";
+import type { RunningReplica } from "@quorate/server";
+import { beginningOf, type SubscriptionKind } from "../module/subscribers/totals.ts";
+
+export const KEY_EVENTS = "notify-keyspace-events";
+export const ALL_KEY_EVENTS = "AKE";
+/** The beginning of the channels of all notifications. */
+export const KEY_CHANNELS = "__key";
+
+const QUERY = ["SETTING.GET", KEY_EVENTS].map(bytesOf);
+const PAGE_SIZE = 256;
+
+/** The numbers of subscriptions that name the channels of notifications, and of patterns such as `*` that can match them. */
+export interface KeyInterest {
+  named: number;
+  wild: number;
+}
+
+/** Returns how a subscription concerns notifications, if it does. */
+export function keyInterestOf(kind: SubscriptionKind, name: ByteString): keyof KeyInterest | undefined {
+  if (kind === "shard") return undefined;
+  if (withoutTenant(name).startsWith(KEY_CHANNELS)) return "named";
+  const isWild = kind === "pattern" && tenantOfName(name) === 0 && KEY_CHANNELS.startsWith(beginningOf(name));
+  return isWild ? "wild" : undefined;
+}
+
+export const isWanted = ({ named, wild }: KeyInterest, flags: string | undefined): boolean =>
+  flags === undefined ? named > 0 : flags !== "" && named + wild > 0;
+
+/**
+ * Reads the parameter from the local state. `revision` is that of the last change of a key before the parameter has changed. It is
+ * infinite if the state cannot be read.
+ */
+export function readKeyEvents(replica: RunningReplica): {
+  readonly flags: string | undefined;
+  readonly revision: number;
+} {
+  const outcome = replica.readStale(QUERY);
+  const [flags, revision] = outcome.kind === "reply" && outcome.reply.kind === "array" ? outcome.reply.items : [];
+  return {
+    flags: flags?.kind === "bulk" ? flags.value : undefined,
+    revision: revision?.kind === "integer" ? Number(revision.value) : Number.POSITIVE_INFINITY,
+  };
+}
+
+/** Yields the key changes of a commit in pages. The last page is undefined if the change log lacks some of them. */
+export function* changesOf(
+  { changes }: RunningReplica,
+  { revision, revisionBefore }: Publication,
+): Generator<readonly KeyChange[] | undefined, void> {
+  for (let next = revisionBefore + 1; next <= revision; ) {
+    const page = changes.page(next, Math.min(PAGE_SIZE, revision + 1 - next));
+    if (page.kind === "failure" || page.next <= next) return yield undefined;
+    yield page.changes;
+    next = page.next;
+  }
+}
+
+const CLASSES: readonly (readonly [letter: string, events: RegExp])[] = [
+  ["l", /^(l[a-z]+|rpush|rpop|sortstore)$/],
+  ["s", /^s(add|rem|pop|(inter|union|diff)store)$/],
+  ["h", /^h/],
+  ["z", /^(z|geo)/],
+  ["t", /^x/],
+  ["$", /^(set|setrange|setbit|incrby|incrbyfloat|append|pfadd)$/],
+  ["x", /^expired$/],
+  ["e", /^evicted$/],
+];
+
+/**
+ * Matches the names of key events that Redis does not emit, and that are therefore not sent as keyspace notifications. The change
+ * log has these events because they change a stream's consumer groups, which are stored as part of the stream's key.
+ */
+const NOT_OF_REDIS = /^x(ack|autoclaim|claim|readgroup)$/;
+
+const classOf = (event: string): string => CLASSES.find(([, events]) => events.test(event))?.[0] ?? "g";
+
+/**
+ * Returns the keyspace notifications for a change, as pairs of channel and message. `flags` is the value of
+ * `notify-keyspace-events`.
+ */
+export function keyEventsOf(
+  { database, event, isNew, key }: KeyChange,
+  flags: string,
+): readonly (readonly [ByteString, ByteString])[] {
+  const index = isTenant(database) ? 0 : database;
+  const isWanted = !NOT_OF_REDIS.test(event) && (flags.includes("A") || flags.includes(classOf(event)));
+  // As in Redis, `A` does not include `n`.
+  return [...(isNew && flags.includes("n") ? ["new"] : []), ...(isWanted ? [event] : [])].flatMap((name) => [
+    ...(flags.includes("K") ? [[`__keyspace@${index}__:${key}`, name] as const] : []),
+    ...(flags.includes("E") ? [[`__keyevent@${index}__:${name}`, key] as const] : []),
+  ]);
+}

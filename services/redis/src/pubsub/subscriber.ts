@@ -1,0 +1,22 @@
+// What Pub/Sub needs of a client. The server implements these interfaces, so that this folder does not import the server.
+import type { CommitIndex } from "@quorate/core";
+import type { ByteString } from "@quorate/machine";
+import type { SubscriptionKind } from "../module/subscribers/totals.ts";
+
+export interface Subscriber {
+  /** The version of RESP. */
+  readonly protocol: 2 | 3;
+  readonly link: SubscriberLink | undefined;
+  /** Whether the client may learn of a change of this key. */
+  maySee(key: ByteString): boolean;
+  /** Sends a published message or a keyspace notification. */
+  deliver(text: ByteString): void;
+}
+
+/** The link of a subscriber behind a proxy. Its position is the last commit whose messages it has got. */
+export interface SubscriberLink {
+  /** The link gets the messages of later commits as they are applied. Earlier ones belong to its replay. */
+  receivesAfter: CommitIndex;
+  noteSubscription(kind: SubscriptionKind, name: ByteString, isOn: boolean): void;
+  sendPosition(position: CommitIndex): void;
+}

@@ -1,0 +1,111 @@
+// The numbers of subscribers in the state, compared with a model that tries every pattern.
+import { globOf, tenantPrefix } from "@quorate/machine";
+import { scaled } from "@quorate/test-kit";
+import { Driver } from "@quorate/test-kit/driver";
+import fc from "fast-check";
+import { expect, it } from "vitest";
+
+const report = (driver: Driver, series: string, number: number, base: number, ...counts: (string | number)[]): string =>
+  driver.run("SUBSCRIBERS.REPORT", "", series, String(number), String(base), ...counts.map(String)).kind;
+
+function integer(driver: Driver, ...words: string[]): number {
+  const reply = driver.run(...words);
+  return reply.kind === "integer" ? Number(reply.value) : Number.NaN;
+}
+
+function passSeconds(driver: Driver, seconds: number): void {
+  for (let step = 0; step < 2 * seconds; step++) driver.passDeadlines(500);
+}
+
+const textOf = (...pieces: string[]) =>
+  fc.array(fc.constantFrom(...pieces), { maxLength: 4 }).map((all) => all.join(""));
+const LONG = "l".repeat(127);
+const change = fc.record({
+  series: fc.constantFrom("x", "y"),
+  kind: fc.constantFrom("channel", "pattern", "pattern", "shard"),
+  name: textOf("a", "a", "b", "\xff", LONG, "*", "*", "?", "[ab]", "\\a"),
+  isOfTenant: fc.nat(5).map((number) => number === 3),
+  count: fc.nat(3),
+});
+
+it("PUBLISH and PUBSUB count as a model does, and ended shares leave no record", () => {
+  const channels = fc.array(textOf("a", "a", "b", "\xff", LONG, "*"), { minLength: 20, maxLength: 20 });
+  const property = fc.property(fc.array(change, { minLength: 20, maxLength: 60 }), channels, (changes, published) => {
+    const [driver, model] = [new Driver(), new Map<string, (typeof changes)[number]>()];
+    // Each change comes twice, so that numbers also fall to 0.
+    const all = [...changes, ...changes.slice(0, 10).map((each) => ({ ...each, count: 0 }))];
+    for (const [at, each] of all.entries()) {
+      const name = (each.isOfTenant ? tenantPrefix(16) : "") + each.name;
+      expect(report(driver, each.series, at + 1, 0, each.kind, name, each.count)).toBe("simple");
+      model.set(`${each.series} ${each.kind} ${name}`, each);
+    }
+    for (const ended of ["x", "y", ""]) {
+      const of = (kind: string) =>
+        [...model.values()].filter((each) => each.kind === kind && !each.isOfTenant && each.count > 0);
+      const sum = (kind: string, fits: (name: string) => boolean): number =>
+        of(kind).reduce((total, { count, name }) => total + (fits(name) ? count : 0), 0);
+      const namesOf = (kind: string): string[] => [...new Set(of(kind).map(({ name }) => name))].sort();
+      for (const channel of published) {
+        const expected = sum("channel", (name) => name === channel) + sum("pattern", (name) => globOf(name)(channel));
+        expect(integer(driver, "PUBLISH", channel, "m")).toBe(expected);
+        expect(integer(driver, "SPUBLISH", channel, "m")).toBe(sum("shard", (name) => name === channel));
+        const items = namesOf("channel").filter((name) => globOf(channel)(name));
+        expect(driver.run("PUBSUB", "CHANNELS", channel)).toMatchObject({ items: items.map((value) => ({ value })) });
+      }
+      expect(integer(driver, "PUBSUB", "NUMPAT")).toBe(namesOf("pattern").length);
+      driver.run("SUBSCRIBERS.DOUBT", "0", ended);
+      passSeconds(driver, 5);
+      for (const [key, { series }] of model) if (series === ended) model.delete(key);
+    }
+    expect([driver.recordsOf("redis.subscribers"), driver.miscounted()]).toEqual([[], []]);
+  });
+  fc.assert(property, { numRuns: scaled({ small: 10, all: 40, long: 2000 }) });
+});
+
+it("a share refuses a late report, a report after a missing one, and any report after its end", () => {
+  const driver = new Driver();
+  const kinds = [report(driver, "x", 2, 1), report(driver, "x", 2, 0, "channel", "a", 1)];
+  kinds.push(report(driver, "x", 1, 0, "channel", "a", 5), report(driver, "x", 4, 3, "channel", "a", 5));
+  expect([kinds, integer(driver, "PUBLISH", "a", "m")]).toEqual([["null", "simple", "null", "null"], 1]);
+  driver.run("SUBSCRIBERS.DOUBT", "0", "x");
+  passSeconds(driver, 5);
+  expect([report(driver, "x", 5, 2, "channel", "a", 5), integer(driver, "PUBLISH", "a", "m")]).toEqual(["null", 0]);
+});
+
+it("a doubt ends no share that answers it, and an outage does not count against the share", () => {
+  const driver = new Driver();
+  report(driver, "x", 1, 0, "channel", "a", 1);
+  expect(driver.machine.nextDeadline).toBeUndefined();
+  driver.run("SUBSCRIBERS.DOUBT", "0", "x");
+  passSeconds(driver, 3);
+  driver.time += 60_000;
+  driver.commit([]);
+  passSeconds(driver, 2);
+  report(driver, "x", 2, 1);
+  passSeconds(driver, 10);
+  expect([integer(driver, "PUBLISH", "a", "m"), driver.machine.nextDeadline]).toEqual([1, undefined]);
+});
+
+it("a member can open only a few shares", () => {
+  const driver = new Driver();
+  const kinds = [..."abcde"].map((series) => report(driver, series, 1, 0, "channel", "a", 1));
+  expect(kinds).toEqual(["simple", "simple", "simple", "simple", "error"]);
+});
+
+it("expensive patterns count without a match, and make no script fail", () => {
+  const driver = new Driver();
+  const patterns = Array.from({ length: 300 }, (_, at) => ["pattern", `*${at}${"a".repeat(at)}b`, 1]);
+  for (const [at, pattern] of patterns.entries()) report(driver, "x", at + 1, at, ...pattern);
+  driver.run("SETTING.SET", "step-limit", "200000");
+  const script = "local n for i = 1, 1000 do n = redis.call('PUBLISH', ARGV[1], i) end return n";
+  expect(integer(driver, "EVAL", script, "0", "a".repeat(200))).toBeGreaterThan(250);
+});
+
+it("PUBLISH tries no pattern whose beginning does not fit", () => {
+  const driver = new Driver();
+  for (let at = 0; at < 2000; at++) report(driver, "x", at + 1, at, "pattern", `room.${at}.*.text`, 1);
+  // With a try of each pattern, most of them would count without a match.
+  expect(["room.7.a.text", "room.7.a.image", "news"].map((name) => integer(driver, "PUBLISH", name, "m"))).toEqual([
+    1, 0, 0,
+  ]);
+});
