@@ -33,6 +33,26 @@ function park(world: World, user: string, count: number, wakes: boolean): void {
   );
 }
 
+/** A member reports the subscribers of a user, and then fails. */
+const FAILED_SERVER: Load = {
+  isOutsideTenants: true,
+  arm(world, _, count) {
+    const series = world.newName();
+    let number = 0;
+    world.many("", count, (name) => [
+      "SUBSCRIBERS.REPORT",
+      "",
+      series,
+      String(++number),
+      "0",
+      "pattern",
+      `${name}?`,
+      "1",
+    ]);
+    world.all("", [["SUBSCRIBERS.DOUBT", "0", series]]);
+  },
+};
+
 /**
  * The hand-written loads, keyed by the kind of deadline. Each load sets up many deadlines of its kind, with the most expensive
  * work that a user can cause.
@@ -116,6 +136,8 @@ const WRITTEN: Readonly<Record<string, Load>> = {
       world.many(user, count, (name) => ["SET", name, world.filler]);
     },
   },
+  "redis.subscribers-check": FAILED_SERVER,
+  "redis.subscribers-end": FAILED_SERVER,
   "etcd.deletion": {
     arm(world, user, count) {
       // The first 256 keys of a deletion need no deadline.

@@ -5,7 +5,7 @@ import { bytesOf } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
 import { ALL_KEY_EVENTS, KEY_EVENTS, readKeyEvents } from "../pubsub/key-events.ts";
 
-const NAMES = ["maxmemory", "maxmemory-policy", "import-mode", KEY_EVENTS] as const;
+const NAMES = ["maxmemory", "maxmemory-policy", "import-mode", "notify-keyspace-events"] as const;
 type ReplicatedParameter = (typeof NAMES)[number];
 
 /** The notifications of a tenant do not depend on their parameter. So a tenant may set its own copy, as programs do when they start. */

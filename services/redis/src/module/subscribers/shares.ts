@@ -148,15 +148,15 @@ export const sharesCheck: DeadlineKind = {
   run(context, { at }) {
     const [records, shares] = [context.records(RECORDS), readShares(context)];
     const doubted = shares.filter((share) => isDoubted(share) && !hasEnded(share));
-    const wasEnding = shares.some(hasEnded);
     for (const share of doubted) share.misses = context.time - at >= OUTAGE_MS ? 1 : share.misses + 1;
     writeShares(records, shares);
-    if (!wasEnding && shares.some(hasEnded)) records.setDeadline(sharesEnd.name, "", context.time);
+    if (doubted.some(hasEnded)) records.setDeadline(sharesEnd.name, "", context.time);
     // The usual lateness of the checks must not add up.
     const next = Math.max(at + CHECK_MS, context.time + CHECK_MS / 2);
     if (doubted.some((share) => !hasEnded(share))) records.setDeadline(CHECK, "", next);
     else records.delete(CHECK);
   },
+  discard: (context) => context.records(RECORDS).delete(CHECK),
 };
 
 export const sharesEnd: DeadlineKind = {
