@@ -54,6 +54,7 @@ interface Lane {
   readonly waiters: Set<Waiter>;
 }
 
+const keyOf = (kind: SubscriptionKind, name: ByteString): Key => String.fromCharCode(KINDS.indexOf(kind)) + name;
 const tenantOf = (key: Key): number => tenantOfName(key.slice(1));
 
 export class SubscriberReports {
@@ -68,6 +69,7 @@ export class SubscriberReports {
   /** The keys that have left their lanes, and that no applied report has yet. */
   #batch: Pending[] = [];
   #changes = 0;
+  #lastPatternChange = 0;
   /** The number of the last sent report, and of the last applied one in this series. */
   #number = 0;
   #base = 0;
@@ -85,13 +87,14 @@ export class SubscriberReports {
 
   /** Adds a subscriber, or subtracts one. The name has the prefix of its tenant. */
   count(kind: SubscriptionKind, name: ByteString, more: 1 | -1): void {
-    const key = String.fromCharCode(KINDS.indexOf(kind)) + name;
+    const key = keyOf(kind, name);
     const count = (this.#counts.get(key) ?? 0) + more;
     if (count === 0) this.#counts.delete(key);
     else this.#counts.set(key, count);
     // Otherwise subscriptions that come and go in an outage would fill the memory.
     if (count === 0 && !this.#reported.has(key)) this.#laneOf(tenantOf(key)).changed.delete(key);
     else this.#noteChange(key);
+    if (kind === "pattern") this.#lastPatternChange = this.#changes;
     this.#schedule(0);
   }
 
@@ -104,6 +107,18 @@ export class SubscriberReports {
     this.#laneOf(tenant).waiters.add({ change: this.#changes, since: this.#ports.now(), done });
     this.#time(PATIENCE_MS);
     return true;
+  }
+
+  /** Whether the state has all changes of this server. */
+  get isCurrent(): boolean {
+    return this.#lanes.size + this.#batch.length === 0;
+  }
+
+  /** Whether the state may lack a change that concerns the receivers of a channel. */
+  isPending(kind: "channel" | "shard", name: ByteString): boolean {
+    const [key, tenant] = [keyOf(kind, name), tenantOfName(name)];
+    if (kind === "channel" && this.#oldestChangeOf(tenant) <= this.#lastPatternChange) return true;
+    return this.#lanes.get(tenant)?.changed.has(key) === true || this.#batch.some((each) => each.key === key);
   }
 
   /** Answers a doubt of the own share, and doubts the shares of failed servers. Call it every second. */

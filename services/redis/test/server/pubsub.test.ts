@@ -101,6 +101,23 @@ describe("the numbers of subscribers", () => {
     );
   });
 
+  it.each(["", "P"])("have an unconfirmed %sUNSUBSCRIBE of another client of the same replica", async (kind) => {
+    const { connect, replica } = await openTestServer();
+    const [subscriber, publisher] = [await connect(), await connect()];
+    await ask(subscriber, `${kind}SUBSCRIBE a b`);
+    await subscriber.reply();
+    // The second report must wait for the first, so a PUBLISH could overtake it.
+    replica.hold();
+    subscriber.send([`${kind}UNSUBSCRIBE`, "a"]);
+    await waitUntil(() => replica.submissions.length === 2);
+    subscriber.send([`${kind}UNSUBSCRIBE`, "b"]);
+    await waitUntil(async () => /pubsub_channels:0.*pubsub_patterns:0/s.test(await ask(publisher, "INFO stats")));
+    const count = publisher.run("PUBLISH", "b", "late");
+    await ask(await connect(), "PING");
+    replica.release();
+    expect(await count).toBe(":0");
+  });
+
   it("do not include the earlier clients of a restarted replica, which learns those of the others", async () => {
     const { clients, cluster } = await openClusterClients(3);
     const [lost, kept, observer] = clients as [RespClient, RespClient, RespClient];
