@@ -1,14 +1,16 @@
-// Measures writes of five members on four continents, compared with the least time that a protocol with a leader needs there.
-// Simulated, with exact delays and disks that take no time. docs/comparison.md contains the table.
-import { encodeCommand, encodeUtf8, oneWayDelayMs, type RegionName } from "@quorate/core";
-import { committeeOf, equalStakes, World } from "@quorate/sim";
+// Measures the latency of members in distant regions, with and without a window, compared with the least time that a protocol with a
+// leader needs there. Simulated, with exact delays. docs/regions.md and docs/comparison.md contain the tables.
+import { chooseWindow, delaysBetween, encodeCommand, encodeUtf8, type RegionName } from "@quorate/core";
+import { committeeOf, createRng, equalStakes, World } from "@quorate/sim";
 import { mean, SEED } from "./latency.ts";
 
-const REGIONS: readonly RegionName[] = ["virginia", "washington", "dublin", "tokyo", "saopaulo"];
-const MEMBERS = [...REGIONS.keys()];
+const FIVE: readonly RegionName[] = ["virginia", "washington", "dublin", "tokyo", "saopaulo"];
+/** The window that `quorate init` chooses for the five regions. All cases use it, even those for which it is a bad choice. */
+const WINDOW = 16;
 const SETTLE_MS = 3_000;
-const WRITES = 250;
-/** The time between two writes of one member. */
+/** The time under load before the measurement begins, in which late members lose their slots. */
+const WARM_MS = 2_000;
+/** The mean time between two requests of one member. */
 const PAUSE_MS = 40;
 /** The time between two lone writes, which is longer than any round trip. */
 const LONE_PAUSE_MS = 400;
@@ -19,59 +21,136 @@ const COMMAND = encodeCommand({
   user: "",
   clientSignature: undefined,
 });
+const QUERY = ["GET", "counter"].map(encodeUtf8);
 
-/** Returns table rows with the write latency of a client in each region, in milliseconds. */
-export function benchRegions(): readonly object[] {
+interface Load {
+  readonly regions: readonly RegionName[];
+  /** The only member with clients. Its requests are evenly spaced. Default: all members get requests, at random times. */
+  readonly writer?: number;
+  readonly pauseMs?: number;
+  readonly forMs?: number;
+  /** Whether the clients also read, and the reads are measured instead of the writes. */
+  readonly measuresReads?: boolean;
+  /** The share of lost packets. TCP delivers a lost frame one round trip later, and the frames behind it wait. */
+  readonly loss?: number;
+  readonly syncMs?: number;
+}
+
+const CASES: Readonly<Record<string, Load>> = {
+  "five regions": { regions: FIVE },
+  "five regions, reads": { regions: FIVE, measuresReads: true },
+  "five regions, 1 write/s": { regions: FIVE, pauseMs: 5_000, forMs: 60_000 },
+  "five regions, 1 % lost": { regions: FIVE, loss: 0.01, forMs: 40_000 },
+  "three regions": { regions: FIVE.slice(0, 3) },
+  "two zones and a far region": { regions: ["virginia", "virginia", "dublin"], syncMs: 0.5, forMs: 3_000 },
+  "three zones": { regions: ["virginia", "virginia", "virginia"], syncMs: 0.5, forMs: 3_000 },
+};
+
+/** Returns two tables of mean latencies in milliseconds: by the client's region for five regions, and for several clusters. */
+export function benchRegions(): Readonly<Record<"five" | "cases", readonly Readonly<Record<string, unknown>>[]>> {
   const row = (system: string, times: readonly number[]) => ({
     system,
-    ...Object.fromEntries(REGIONS.map((region, at) => [region, Math.round(times[at]!)])),
+    ...Object.fromEntries(FIVE.map((region, at) => [region, Math.round(times[at]!)])),
     mean: Math.round(mean(times)),
   });
-  const leaders = REGIONS.map((leader) => ({ leader, times: REGIONS.map((region) => withLeader(leader, region)) }));
-  leaders.sort((a, b) => mean(a.times) - mean(b.times));
-  const alone = MEMBERS.map((member) => simulate([member])[0]!);
-  const lone = MEMBERS.map((member) => simulate([member], LONE_PAUSE_MS)[0]!);
-  return [
-    row("Quorate, lone writes of this region", lone),
-    row(
-      "leader in this region",
-      REGIONS.map((region) => withLeader(region, region)),
-    ),
-    row("Quorate, only this region writes", alone),
-    row("Quorate, all regions write", simulate(MEMBERS)),
-    ...[leaders[0]!, leaders.at(-1)!].map(({ leader, times }) => row(`leader in ${leader}`, times)),
-  ];
+  const results = Object.entries(CASES).map(([name, load]) => {
+    return { name, load, plain: simulate(load, 1), windowed: simulate(load, WINDOW), leaders: withLeaders(load) };
+  });
+  const { leaders, plain, windowed } = results[0]!;
+  const alone = (pauseMs: number) => FIVE.flatMap((_, writer) => simulate({ regions: FIVE, writer, pauseMs }, 1));
+  const inOwnRegion = FIVE.map((region, client) => leaders.find(({ leader }) => leader === region)!.times[client]!);
+  const averaged = FIVE.map((_, client) => mean(leaders.map(({ times }) => times[client]!)));
+  const rounded = (times: readonly number[]): number => Number(mean(times).toFixed(mean(times) < 20 ? 1 : 0));
+  return {
+    five: [
+      row("Quorate, lone writes of this region", alone(LONE_PAUSE_MS)),
+      row("leader in this region", inOwnRegion),
+      row("Quorate, only this region writes", alone(PAUSE_MS)),
+      row("Quorate, all regions write", plain),
+      row(`Quorate, all regions write, window of ${WINDOW}`, windowed),
+      row(`best leader, in ${leaders[0]!.leader}`, leaders[0]!.times),
+      row("average leader", averaged),
+      row(`worst leader, in ${leaders.at(-1)!.leader}`, leaders.at(-1)!.times),
+    ],
+    cases: results.map(({ leaders, load: { regions }, name, plain, windowed }) => ({
+      case: name,
+      "no window": rounded(plain),
+      [`window of ${WINDOW}`]: rounded(windowed),
+      "best leader": rounded(leaders[0]!.times),
+      "window that `init` chooses": chooseWindow(committeeIn(regions), delaysBetween(regions)),
+    })),
+  };
 }
+
+const committeeIn = ({ length }: readonly RegionName[]) =>
+  committeeOf({ stakes: equalStakes(length), fault: { crash: length >> 1, byzantine: 0 } });
 
 /**
- * Returns the lowest write latency that a protocol with a leader can have: a round trip from the client to the leader, plus a
- * round trip from the leader to the nearest majority.
+ * Returns, for a leader in each region and with the best one first, the lowest mean latency that the clients of each member can have:
+ * a round trip to the leader, plus a round trip from the leader to its nearest majority. A read uses no lease.
  */
-function withLeader(leader: RegionName, client: RegionName): number {
-  const trip = (region: RegionName): number => (region === leader ? 0 : 2 * oneWayDelayMs(leader, region));
-  return trip(client) + REGIONS.map(trip).sort((a, b) => a - b)[REGIONS.length >> 1]!;
+function withLeaders({ loss = 0, measuresReads = false, pauseMs = PAUSE_MS, regions, syncMs = 0 }: Load) {
+  const [delay, rng] = [delaysBetween(regions), createRng(`leaders ${SEED}`)];
+  /** Returns the wait of a frame for its own loss, or for that of an earlier frame. A leader's links carry a frame for each write. */
+  const stall = (tripMs: number): number => {
+    if (loss === 0) return 0;
+    return rng.chance(loss) ? tripMs : Math.max(0, tripMs - rng.exponential(pauseMs / (loss * regions.length)));
+  };
+  const trip = (from: number, to: number): number => {
+    const ms = from === to ? 0 : 2 * delay(from, to);
+    return ms + stall(ms) + stall(ms);
+  };
+  const request = (client: number, leader: number): number => {
+    const majority = regions.map((_, to) => trip(leader, to)).sort((a, b) => a - b)[regions.length >> 1]!;
+    return trip(client, leader) + majority + (measuresReads ? 0 : syncMs);
+  };
+  return regions
+    .map((leader, at) => ({
+      leader,
+      times: regions.map((_, client) => mean(Array.from({ length: 500 }, () => request(client, at)))),
+    }))
+    .sort((a, b) => mean(a.times) - mean(b.times));
 }
 
-/** Simulates the cluster while the given members write, and returns the mean latency of each writer. */
-function simulate(writers: readonly number[], pauseMs = PAUSE_MS): readonly number[] {
-  const matrix = REGIONS.map((from) => REGIONS.map((to) => oneWayDelayMs(from, to)));
-  const { events, replicas } = new World({
+/** Simulates the cluster under this load, and returns the mean latency of each member that has clients. */
+function simulate(load: Load, window: number): readonly number[] {
+  const { forMs = 8_000, loss, measuresReads = false, pauseMs = PAUSE_MS, regions, syncMs = 0, writer } = load;
+  const [members, delay, rng] = [[...regions.keys()], delaysBetween(regions), createRng(`clients ${SEED}`)];
+  const matrix = members.map((from) => members.map((to) => delay(from, to)));
+  const { events, network, replicas } = new World({
     seed: SEED,
-    committee: committeeOf({ stakes: equalStakes(REGIONS.length), fault: { crash: 2, byzantine: 0 } }),
-    delays: { kind: "places", places: MEMBERS, matrix, jitter: 0 },
-    disk: { syncMs: 0, syncTailMs: 0, flushEveryMs: 50 },
+    committee: { ...committeeIn(regions), window },
+    delays: { kind: "places", places: members, matrix, jitter: 0 },
+    disk: { syncMs, syncTailMs: 0, flushEveryMs: 50 },
   });
-  events.runUntil(SETTLE_MS);
-  const latencies = writers.map((): number[] => []);
-  for (let nth = 0; nth < WRITES; nth++)
-    for (const [at, member] of writers.entries()) {
-      const sentAt = events.now;
-      replicas[member]!.submit(COMMAND, ({ kind }) => {
+  if (loss !== undefined) {
+    const [losses, send] = [rng.fork("losses"), network.send.bind(network)];
+    network.send = (from, ...rest) => {
+      network.slow(from, losses.chance(loss) ? 3 : 1);
+      return send(from, ...rest);
+    };
+  }
+  const [from, to] = [SETTLE_MS + WARM_MS, SETTLE_MS + WARM_MS + forMs];
+  let waiting = 0;
+  const schedule = (member: number, isRead: boolean): readonly number[] => {
+    const latencies: number[] = [];
+    const pause = (): number => (writer === undefined ? rng.exponential(pauseMs) : pauseMs);
+    for (let at = SETTLE_MS + pause(); at < to; at += pause()) {
+      const sentAt = at;
+      const done = ({ kind }: { readonly kind: string }): void => {
         if (kind !== "reply") throw new Error(`member ${member} gave no reply: ${kind}`);
-        latencies[at]!.push(events.now - sentAt);
-      });
-      events.runUntil(events.now + pauseMs / writers.length);
+        waiting -= 1;
+        if (sentAt >= from) latencies.push(events.now - sentAt);
+      };
+      waiting += 1;
+      events.at(at, () => (isRead ? replicas[member]!.read(QUERY, done) : replicas[member]!.submit(COMMAND, done)));
     }
-  events.runUntil(events.now + SETTLE_MS);
-  return latencies.map(mean);
+    return latencies;
+  };
+  const clients = writer === undefined ? members : [writer];
+  const writes = clients.map((member) => schedule(member, false));
+  const measured = measuresReads ? clients.map((member) => schedule(member, true)) : writes;
+  events.runUntil(to + SETTLE_MS);
+  if (waiting > 0) throw new Error(`${waiting} requests got no reply`);
+  return measured.map(mean);
 }

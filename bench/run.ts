@@ -16,7 +16,7 @@
 // docs/reference/measurements.md and the guides cite the others:
 //
 //   npm run bench                      latency in message delays
-//   npm run bench -- regions           latency of five simulated members on four continents, compared with a leader
+//   npm run bench -- regions           latency of simulated members in distant regions, with a window, without, and with a leader
 //   npm run bench -- counts            calls, bytes, frames, syncs, signatures and hashes of a command; rewrites
 //                                      counts/counts.json
 //   npm run bench -- version PATH      small and large commands compared with another version; PATH is its bundled command
@@ -107,7 +107,7 @@ const overview: Sections = {
 const sections: Sections = {
   ...overview,
   latency: () => benchLatency(),
-  regions: () => benchRegions(),
+  regions: () => several(benchRegions()),
   counts: () => benchCounts(),
   counters: async () => (await import("./micro/counters.ts")).benchCounters(),
   longest: () => benchLongest(LONGEST_ENTRIES),

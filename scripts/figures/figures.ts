@@ -92,6 +92,14 @@ function plots(tables: Tables): Readonly<Record<string, string>> {
       { name: "Quorate", values: tables.column("rates", "Quorate: per second") },
       { name: tables.peer("etcd"), values: tables.column("rates", "etcd: per second") },
     ]),
+    regions: barChart(
+      "Mean latency in milliseconds, simulated",
+      tables.rows("regions: cases").map((row) => String(row["case"])),
+      ["window of 16", "no window", "best leader"].map((name) => ({
+        name,
+        values: tables.column("regions: cases", name),
+      })),
+    ),
     failover: lineChart(
       "Acknowledged writes, % of the scheduled rate",
       "seconds after kill -9 of a replica; for etcd, of the leader",

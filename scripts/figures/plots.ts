@@ -9,8 +9,8 @@ const [WIDTH, MARGIN, TOP] = [520, 16, 62];
 const TICKS_MAX = 20;
 const DIGIT_WIDTH = 9;
 const STYLE = `text{font:13px system-ui,sans-serif;fill:#1f2430}.title{font-size:15px;font-weight:600}
-.page{fill:#fff;stroke:#d9dde5}.grid{stroke:#d9dde5}.s0{color:#2458d3}.s1{color:#c2610c}
-@media(prefers-color-scheme:dark){text{fill:#e4e7ee}.page{fill:#171a21;stroke:#363c49}.grid{stroke:#363c49}.s0{color:#7aa2ff}.s1{color:#f0a35e}}`;
+.page{fill:#fff;stroke:#d9dde5}.grid{stroke:#d9dde5}.s0{color:#2458d3}.s1{color:#c2610c}.s2{color:#6b7280}
+@media(prefers-color-scheme:dark){text{fill:#e4e7ee}.page{fill:#171a21;stroke:#363c49}.grid{stroke:#363c49}.s0{color:#7aa2ff}.s1{color:#f0a35e}.s2{color:#9ca3af}}`;
 
 /** Returns an SVG chart with one group of horizontal bars for each label. The axis is linear and starts at zero. */
 export function barChart(title: string, labels: readonly string[], series: readonly Series[]): string {
@@ -60,7 +60,7 @@ export const printNumber = (value: number): string =>
 
 function frame(title: string, series: readonly Series[], height: number, marks: readonly string[]): string {
   const legend = series.flatMap(({ name }, at) => {
-    const x = MARGIN + 110 * at;
+    const x = series.slice(0, at).reduce((sum, before) => sum + Math.max(110, 30 + 8 * before.name.length), MARGIN);
     return [box(x, 35, 12, 12, at), text(x + 18, 46, name)];
   });
   return [

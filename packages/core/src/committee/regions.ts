@@ -5,6 +5,7 @@
 // Where the two directions of a pair differ, the larger figure stands here. Inside a region: 2 ms between availability
 // zones; IBM Cloud published averages from 0.6 to 2.9 ms for ten regions from 2024-02-03 to 2024-03-03 ("Inter-AZ
 // latency", cloud.ibm.com/docs/vpc). A percentile close to the worst makes plans cautious and simulations harsh.
+import type { MemberDelay } from "./busy-rounds.ts";
 
 /**
  * A cloud region, named after the location of its data centre. `virginia` is Azure's East US, and `washington` is the US state,
@@ -68,6 +69,11 @@ export const REGION_ROUND_TRIP_MS: Readonly<Record<RegionName, Readonly<Record<R
 /** Returns the delay of a message between two regions: half a round trip. */
 export function oneWayDelayMs(from: RegionName, to: RegionName): number {
   return REGION_ROUND_TRIP_MS[from][to] / 2;
+}
+
+/** Returns the delays between members, given the region of each member. */
+export function delaysBetween(regions: readonly RegionName[]): MemberDelay {
+  return (from, to) => oneWayDelayMs(regions[from]!, regions[to]!);
 }
 
 export function isRegion(name: string): name is RegionName {

@@ -20,6 +20,7 @@ describe("quorate plan --json", () => {
     expect(plan).toEqual({
       total: 3,
       fault: { crash: 1, byzantine: 0 },
+      window: 1,
       thresholds: { quorum: 2, readQuorum: 2, skip: 3, link: 1, active: 2, client: 1 },
       reasons: expect.objectContaining({ quorum: expect.any(String), link: expect.any(String) }),
       tolerance: {
@@ -49,6 +50,14 @@ describe("quorate plan --json", () => {
     for (const field of [...Object.keys(plan), ...Object.keys(plan.thresholds), ...Object.keys(plan.tolerance)]) {
       expect(stdout, field).toContain(field);
     }
+  });
+
+  it("chooses a window for distant regions, but not in Byzantine mode", async () => {
+    const regions = ["--regions", "virginia,washington,dublin,tokyo"];
+    const { members, window } = await planOf(...regions);
+    expect(window).toBe(14);
+    for (const { latency } of members) expect(latency.ms!.loaded).toBeLessThan(latency.msWithoutWindow!.loaded);
+    expect(await planOf(...regions, "--byzantine", "1")).toMatchObject({ window: 1 });
   });
 
   it("prints the thresholds that the core uses", async () => {

@@ -1,18 +1,9 @@
 // `quorate plan`: what a committee tolerates and how fast it is, before it exists.
 import type { Command } from "@commander-js/extra-typings";
-import {
-  defaultCrash,
-  isRegion,
-  MEMBERS_MAX,
-  REGIONS,
-  type RegionName,
-  STAKE_TOTAL_MAX,
-  totalStake,
-} from "@quorate/core";
-import { nearest } from "../config/nearest.ts";
+import { defaultCrash, MEMBERS_MAX, type RegionName, STAKE_TOTAL_MAX, totalStake } from "@quorate/core";
 import { EXIT, UsageError } from "./base/exit-code.ts";
 import type { Context } from "./base/io.ts";
-import { JSON_HELP, list, wholeNumber } from "./base/options.ts";
+import { checkOneForEach, JSON_HELP, list, REGIONS_HELP, region, wholeNumber } from "./base/options.ts";
 import { makePlan, type PlanRequest, QUORUMS_LIST_MAX } from "./plan/plan.ts";
 import { printPlan } from "./plan/print.ts";
 import { planTakeover, printTakeover } from "./plan/takeover.ts";
@@ -33,7 +24,7 @@ export function addPlan(program: Command, context: Context): void {
     )
     .option("--byzantine <f>", "members that may be Byzantine; with --stakes, their stake", wholeStake, 0)
     .option("--stakes <3,1,1>", "stake of each member (default: 1 each)", list(wholeNumber(1, STAKE_TOTAL_MAX)))
-    .option("--regions <a,b,c>", "region of each member, for latency in milliseconds", list(readRegion))
+    .option("--regions <a,b,c>", "region of each member, for the window and the latency in milliseconds", list(region))
     .option("--reliability <0.99>", "share of time that a member is up: one value, or one for each", list(readShare))
     .option(
       "--attacker <percent>",
@@ -45,17 +36,16 @@ export function addPlan(program: Command, context: Context): void {
     .addHelpText(
       "after",
       `
-Regions:
-  ${REGIONS.slice(0, 6).join(", ")},
-  ${REGIONS.slice(6).join(", ")}
+${REGIONS_HELP}
 
 Expected latency:
   Time from a command's arrival at a member to its reply, from message delays alone, with every member up.
-  idle: no other commands. loaded: the command waits for the next block. read: a linearizable read.
+  idle: a lone write. loaded: the mean while all members write. read: a linearizable read without writes.
   Disk and processor time add to it.
 
 --json prints one object:
   total, fault { crash, byzantine }
+  window       the number of open rounds that suits --regions; 1 without them
   thresholds   { quorum, readQuorum, skip, link, active, client }
   reasons      { name: text } for the thresholds
   tolerance    { stopped, byzantine, stoppedWithByzantine: { any, best } in members,
@@ -63,7 +53,7 @@ Expected latency:
   quorums      { count, minimal: [[name]], or null beyond ${QUORUMS_LIST_MAX} }
   availability share of time with a quorum, null without --reliability
   members      [{ name, stake, region?, reliability?,
-                  latency: { delays: { idle, loaded, read }, ms?: { idle, loaded, read } } }]
+                  latency: { delays, ms?, msWithoutWindow? } }], each { idle, loaded, read }
   notes        [text]
   With --attacker: { percent, honest, seats, heaviest: { seats, share }, lottery: { chance, chanceWithSeats } }
   An impossible committee gives { error: { code: "configuration", message } } and exit code ${EXIT.configuration}.
@@ -105,23 +95,12 @@ function completeRequest({ members, crash, byzantine, regions, ...options }: Pla
     throw new UsageError("the number of members is missing: give --members, --stakes or --regions");
   const reliabilities = isListed ? options.reliability : options.reliability && repeat(options.reliability[0]!, count);
   const stakes = options.stakes ?? repeat(1, count);
-  for (const [name, values] of Object.entries({ stakes, regions, reliability: reliabilities })) {
-    if (values !== undefined && values.length !== count) {
-      throw new UsageError(`--${name} has ${values.length} values for ${count} members: give one for each`);
-    }
-  }
+  checkOneForEach(count, { stakes, regions, reliability: reliabilities });
   return { stakes, crash: crash ?? defaultCrash(totalStake(stakes), byzantine), byzantine, regions, reliabilities };
 }
 
 function repeat(value: number, count: number): readonly number[] {
   return Array.from({ length: count }, () => value);
-}
-
-function readRegion(name: string): RegionName {
-  if (isRegion(name)) return name;
-  const near = nearest(name, REGIONS);
-  const hint = near === undefined ? `use one of ${REGIONS.join(", ")}` : `did you mean ${near}?`;
-  throw new UsageError(`unknown region ${JSON.stringify(name)}; ${hint}`);
 }
 
 function readShare(text: string): number {

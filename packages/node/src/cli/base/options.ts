@@ -1,7 +1,8 @@
 // Parsers of option values, shared by the verbs.
 import { InvalidArgumentError } from "@commander-js/extra-typings";
-import { DEFAULT_LIMITS, type Operators, VALUE_BYTES_MAX } from "@quorate/core";
+import { DEFAULT_LIMITS, isRegion, type Operators, REGIONS, type RegionName, VALUE_BYTES_MAX } from "@quorate/core";
 import { parseAddress } from "@quorate/server";
+import { nearest } from "../../config/nearest.ts";
 import { UsageError } from "./exit-code.ts";
 
 export const JSON_HELP = "print JSON to standard output";
@@ -40,6 +41,27 @@ export const heapMib: (value: string) => number = wholeNumber(1, 1_048_576);
 /** Returns a parser for a comma-separated list, which parses each item with `parse`. */
 export function list<Item>(parse: (value: string) => Item): (value: string) => readonly Item[] {
   return (value) => value.split(",").map((item) => parse(item.trim()));
+}
+
+/** Throws unless each given list, by the name of its option, has one value for each member. */
+export function checkOneForEach(
+  members: number,
+  lists: Readonly<Record<string, readonly unknown[] | undefined>>,
+): void {
+  for (const [name, values] of Object.entries(lists))
+    if (values !== undefined && values.length !== members)
+      throw new UsageError(`--${name} has ${values.length} values for ${members} members: give one for each`);
+}
+
+export const REGIONS_HELP: string = `Regions:
+  ${REGIONS.slice(0, 6).join(", ")},
+  ${REGIONS.slice(6).join(", ")}`;
+
+export function region(name: string): RegionName {
+  if (isRegion(name)) return name;
+  const near = nearest(name, REGIONS);
+  const hint = near === undefined ? `use one of ${REGIONS.join(", ")}` : `did you mean ${near}?`;
+  throw new UsageError(`unknown region ${JSON.stringify(name)}; ${hint}`);
 }
 
 /** Parses an operator's public key in hex. It also accepts the prefix `key:`, which public keys have in the lists of voters. */

@@ -32,3 +32,5 @@ export function printTime(unixMs: number): string {
 export function printSize(bytes: number): string {
   return bytes < 2 ** 20 ? `${Math.ceil(bytes / 2 ** 10)} KiB` : `${(bytes / 2 ** 20).toFixed(1)} MiB`;
 }
+
+export const printWindow = (window: number): string => counted(window, "open round");

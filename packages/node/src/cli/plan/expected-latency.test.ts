@@ -1,14 +1,21 @@
 // Compares the estimates with clusters of real engines in virtual time.
 
-import { createCommittee, encodeCommand, encodeUtf8, oneWayDelayMs, type RegionName } from "@quorate/core";
+import {
+  createCommittee,
+  delaysBetween,
+  encodeCommand,
+  encodeUtf8,
+  expectedLatency,
+  type RegionName,
+} from "@quorate/core";
 import { World } from "@quorate/sim/world";
 import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { expectedLatency } from "./expected-latency.ts";
+import { makePlan } from "./plan.ts";
 
-function committee(count: number, crash: number, byzantine = 0) {
+function committee(count: number, crash: number, byzantine = 0, window = 1) {
   const members = Array.from({ length: count }, (_, at) => ({ name: `m${at}`, stake: 1, publicKey: new Uint8Array() }));
-  return createCommittee({ members, fault: { crash, byzantine } });
+  return createCommittee({ members, fault: { crash, byzantine }, window });
 }
 
 describe("expected latency with equal distances", () => {
@@ -29,6 +36,7 @@ interface Simulated {
   readonly regions: readonly RegionName[];
   readonly crash: number;
   readonly byzantine: number;
+  readonly window: number;
   readonly pauseMs: number;
   readonly count: number;
   /** The number of consecutive commands that go to one member, before the next member takes over. */
@@ -43,11 +51,12 @@ function simulate({
   inSequence,
   pauseMs,
   regions,
+  window,
 }: Simulated): readonly (readonly number[])[] {
-  const matrix = regions.map((from) => regions.map((to) => oneWayDelayMs(from, to)));
+  const matrix = regions.map((_, from) => regions.map((_, to) => delaysBetween(regions)(from, to)));
   const world = new World({
     seed: 1,
-    committee: committee(regions.length, crash, byzantine),
+    committee: committee(regions.length, crash, byzantine, window),
     delays: { kind: "places", places: [...regions.keys()], matrix, jitter: 0 },
     disk: { syncMs: 0, syncTailMs: 0, flushEveryMs: 50 },
   });
@@ -69,23 +78,44 @@ function simulate({
   return latencies;
 }
 
-describe("expected latency across regions", () => {
-  const clusters: [readonly RegionName[], number, number][] = [
-    [["dublin", "london", "sydney"], 1, 0],
-    [["dublin", "london", "frankfurt", "virginia", "tokyo"], 2, 0],
-    [["dublin", "london", "frankfurt", "sydney"], 0, 1],
+const mean = (values: readonly number[]): number => values.reduce((sum, value) => sum + value, 0) / values.length;
+
+describe("the latency in a plan for regions", () => {
+  const clusters: [readonly RegionName[], crash: number, byzantine: number, hasWindow: boolean][] = [
+    [["dublin", "london", "sydney"], 1, 0, false],
+    [["dublin", "london", "frankfurt", "virginia", "tokyo"], 2, 0, false],
+    [["dublin", "london", "frankfurt", "sydney"], 0, 1, false],
+    [["virginia", "washington", "dublin"], 1, 0, true],
+    [["frankfurt", "sydney", "virginia"], 1, 0, true],
+    [["virginia", "washington", "dublin", "tokyo", "saopaulo"], 2, 0, true],
+    [["dublin", "pune", "virginia", "saopaulo", "london"], 2, 0, true],
   ];
-  it.runIf(atScale("all")).each(clusters)("of %j is what simulated clusters show", (regions, crash, byzantine) => {
-    const matrix = regions.map((from) => regions.map((to) => oneWayDelayMs(from, to)));
-    const expected = expectedLatency(committee(regions.length, crash, byzantine), (from, to) => matrix[from]![to]!);
-    const idle = simulate({ regions, crash, byzantine, count: 60 * regions.length, pauseMs: 2_000, inSequence: 60 });
-    const loaded = simulate({ regions, crash, byzantine, count: 8_000, pauseMs: 1.3, inSequence: 1 });
-    for (const [member, latency] of expected.entries()) {
-      // A command takes longer if a far member comes first in its round and still owns slots.
-      expect(Math.min(...idle[member]!) / latency.idle, regions[member]).toBeCloseTo(1, 1);
-      // At first, far members own slots.
-      const later = loaded[member]!.slice(800).toSorted((left, right) => left - right);
-      expect(Math.abs(later[later.length >> 1]! / latency.loaded - 1), regions[member]).toBeLessThan(0.3);
-    }
-  });
+  it.runIf(atScale("all")).each(clusters)(
+    "%j is within a tenth of the simulated mean",
+    (regions, crash, byzantine, hasWindow) => {
+      const plan = makePlan({ stakes: regions.map(() => 1), crash, byzantine, regions, reliabilities: undefined });
+      expect(plan.window > 1).toBe(hasWindow);
+      for (const window of new Set([1, plan.window])) {
+        const cluster = { regions, crash, byzantine, window };
+        const idle = simulate({ ...cluster, count: 30 * regions.length, pauseMs: 700, inSequence: 30 });
+        const loaded = simulate({ ...cluster, count: 3_000, pauseMs: 3.1, inSequence: 1 });
+        const planned = plan.members.map(
+          ({ latency }) => (window === plan.window ? latency.ms : latency.msWithoutWindow)!,
+        );
+        // At first, far members own slots.
+        const simulated = loaded.map((latencies) => mean(latencies.slice(latencies.length >> 1)));
+        const errorOf = (estimate: number, real: number): number => Math.abs(estimate / real - 1);
+        expect(errorOf(mean(planned.map((each) => each.loaded)), mean(simulated)), `window ${window}`).toBeLessThan(
+          0.1,
+        );
+        for (const [member, each] of planned.entries()) {
+          const place = `${regions[member]}, window ${window}`;
+          // A command takes longer if a far member comes first in its round and still owns slots.
+          expect(errorOf(each.idle, Math.min(...idle[member]!)), place).toBeLessThan(0.1);
+          // Near members make more rounds than they get commands, which the model does not know.
+          expect(errorOf(each.loaded, simulated[member]!), place).toBeLessThan(0.15);
+        }
+      }
+    },
+  );
 });

@@ -4,18 +4,20 @@ import {
   authorName,
   availability,
   type Committee,
+  chooseWindow,
   countMinimalQuorums,
   createCommittee,
   defaultCrash,
+  delaysBetween,
+  type ExpectedLatency,
+  expectedLatency,
   honestStake,
   type MemberCount,
   minimalQuorums,
-  oneWayDelayMs,
   type RegionName,
   type Thresholds,
   tolerance,
 } from "@quorate/core";
-import { type ExpectedLatency, expectedLatency } from "./expected-latency.ts";
 
 /** The committee that `quorate plan` evaluates. Each list has one entry for each member. */
 export interface PlanRequest {
@@ -34,8 +36,10 @@ export interface PlannedMember {
   readonly latency: {
     /** The latencies as a number of one-way message delays, assuming equal distances between all members. */
     readonly delays: ExpectedLatency;
-    /** The latencies in milliseconds. Missing unless the members' regions are known. */
+    /** The latencies in milliseconds, with the plan's window. Missing unless the members' regions are known. */
     readonly ms?: ExpectedLatency;
+    /** The same with one open round. Missing unless the plan has a window. */
+    readonly msWithoutWindow?: ExpectedLatency;
   };
 }
 
@@ -55,6 +59,8 @@ export interface PlannedThresholds {
 export interface Plan {
   readonly total: number;
   readonly fault: { readonly crash: number; readonly byzantine: number };
+  /** The number of open rounds that `quorate init` chooses for these regions; 1 without regions. */
+  readonly window: number;
   readonly thresholds: PlannedThresholds;
   readonly reasons: Readonly<Record<keyof PlannedThresholds, string>>;
   readonly tolerance: {
@@ -95,9 +101,11 @@ export function makePlan({ stakes, crash, byzantine, regions, reliabilities }: P
   const nameOf = (member: number) => members[member]!.name;
   const tolerated = tolerance(stakes, thresholds);
   const minimal = minimalQuorums(stakes, { needed: thresholds.quorum, listMax: QUORUMS_LIST_MAX });
+  const window = regions === undefined ? 1 : chooseWindow(committee, delaysBetween(regions));
   const plan = {
     total: thresholds.total,
     fault: committee.fault,
+    window,
     thresholds: planThresholds(thresholds),
     reasons: REASONS,
     tolerance: {
@@ -110,7 +118,7 @@ export function makePlan({ stakes, crash, byzantine, regions, reliabilities }: P
       minimal: minimal?.map((quorum) => quorum.map(nameOf)) ?? null,
     },
     availability: planAvailability(committee, reliabilities),
-    members: planMembers(committee, { regions, reliabilities }),
+    members: planMembers(committee, window, { regions, reliabilities }),
   };
   return { ...plan, notes: notesOn(plan).map(({ text }) => text) };
 }
@@ -140,16 +148,22 @@ function planAvailability(
 
 function planMembers(
   committee: Committee,
+  window: number,
   { regions, reliabilities }: Pick<PlanRequest, "regions" | "reliabilities">,
 ): readonly PlannedMember[] {
   const delays = expectedLatency(committee, () => 1);
-  const ms = regions && expectedLatency(committee, (from, to) => oneWayDelayMs(regions[from]!, regions[to]!));
+  const ms = regions && expectedLatency({ ...committee, window }, delaysBetween(regions));
+  const without = regions && window > 1 ? expectedLatency(committee, delaysBetween(regions)) : undefined;
   return committee.members.map(({ name, stake }, member) => ({
     name,
     stake,
     ...(regions && { region: regions[member]! }),
     ...(reliabilities && { reliability: reliabilities[member]! }),
-    latency: { delays: rounded(delays[member]!), ...(ms && { ms: rounded(ms[member]!) }) },
+    latency: {
+      delays: rounded(delays[member]!),
+      ...(ms && { ms: rounded(ms[member]!) }),
+      ...(without && { msWithoutWindow: rounded(without[member]!) }),
+    },
   }));
 }
 

@@ -1,7 +1,6 @@
 // Prints a plan as text.
-import type { MemberCount } from "@quorate/core";
-import { columns, counted } from "../base/text.ts";
-import type { ExpectedLatency } from "./expected-latency.ts";
+import { type ExpectedLatency, type MemberCount, WINDOW_MEMBERS_MAX } from "@quorate/core";
+import { columns, counted, printWindow } from "../base/text.ts";
 import { countsMembers, type Plan, type PlannedMember } from "./plan.ts";
 
 export function printPlan(plan: Plan): string {
@@ -17,9 +16,13 @@ export function printPlan(plan: Plan): string {
     "quorums",
     ...quorumLines(plan),
     ...availabilityLines(plan),
+    ...windowLines(plan),
     "",
     `expected latency${plan.members[0]!.latency.ms === undefined ? ", in one-way message delays (--regions gives milliseconds)" : ", in milliseconds"}`,
-    ...columns([["member", "idle", "loaded", "read"], ...latencyRows(plan.members)]),
+    ...columns([
+      ["member", "idle", "loaded", "read", ...(plan.window > 1 ? ["loaded without a window"] : [])],
+      ...latencyRows(plan.members),
+    ]),
     ...(plan.notes.length === 0 ? [] : ["", "notes", ...plan.notes.map((note) => `  ${note}`)]),
     "",
   ].join("\n");
@@ -69,6 +72,15 @@ function availabilityLines({ availability, members }: Plan): readonly string[] {
   return ["", "availability, if members fail independently", ...columns([chance(availability)])];
 }
 
+function windowLines({ fault, members, window }: Plan): readonly string[] {
+  if (members[0]!.region === undefined || fault.byzantine > 0) return [];
+  const without =
+    members.length > WINDOW_MEMBERS_MAX
+      ? `none: a window allows at most ${WINDOW_MEMBERS_MAX} members`
+      : "none: it would gain little or nothing at these distances";
+  return ["", "window", `  ${window > 1 ? `${printWindow(window)}; quorate init --regions sets it` : without}`];
+}
+
 const SECONDS_A_YEAR = 365.25 * 24 * 3600;
 
 function chance(up: number): readonly string[] {
@@ -89,7 +101,7 @@ function latencyRows(members: readonly PlannedMember[]): readonly (readonly stri
   const rows = new Map<string, string[]>();
   for (const { name, region, latency } of members) {
     const { idle, loaded, read }: ExpectedLatency = latency.ms ?? latency.delays;
-    const cells = [short(idle), short(loaded), short(read)];
+    const cells = [idle, loaded, read, ...(latency.msWithoutWindow ? [latency.msWithoutWindow.loaded] : [])].map(short);
     const key = `${region ?? ""} ${cells.join(" ")}`;
     const row = rows.get(key);
     if (row === undefined) rows.set(key, [region === undefined ? name : `${name} ${region}`, ...cells]);
