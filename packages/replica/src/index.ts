@@ -77,5 +77,10 @@ export { printTransfer } from "./report/print-transfer.ts";
 export { limitLines } from "./telemetry/limited-log.ts";
 export { createLogger, type RootLogger } from "./telemetry/logger.ts";
 export { type StartStep, StartSteps } from "./telemetry/start-steps.ts";
-export { BreakableTransport, type LinkFaults, NO_LINK_FAULTS } from "./transport/breakable-transport.ts";
+export {
+  BreakableTransport,
+  type LinkDelays,
+  type LinkFaults,
+  NO_LINK_FAULTS,
+} from "./transport/breakable-transport.ts";
 export type { Transport } from "./transport/transport.ts";

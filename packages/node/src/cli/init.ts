@@ -26,19 +26,22 @@ import { UsageError } from "./base/exit-code.ts";
 import { type Context, commandName } from "./base/io.ts";
 import { servicesWithLedger } from "./base/ledger-option.ts";
 import {
+  checkOneForEach,
   HEAP_MIB_HELP,
   heapMib,
   JSON_HELP,
   list,
   operatorKey,
   operatorsOf,
+  REGIONS_HELP,
+  region,
   text,
   VALUE_MIB_HELP,
   valueMib,
   wholeNumber,
 } from "./base/options.ts";
 import { temporaryFolder } from "./base/s3.ts";
-import { memberColumns, printSize } from "./base/text.ts";
+import { memberColumns, printSize, printWindow } from "./base/text.ts";
 import { hostName, readAuthority, userName } from "./certificate.ts";
 import { keySourceOf, withKeyOptions } from "./encryption.ts";
 import { PEER_PORT } from "./local/cluster-files.ts";
@@ -77,8 +80,11 @@ Files:
   ${SERVERS.map(({ isOptional, localPort, name, title }) => `${title} at ${localPort + 1}${isOptional ? ` with --${name}` : ""}`).join(", ")}.
   Further members on the same host get the following ports, in order.
 
+${REGIONS_HELP}
+  Name the nearest one for each member. quorate plan --regions shows the latencies; see docs/regions.md.
+
 --json prints one object:
-  { clusterId, directory, members: [{ name, stake, config, peer, ${namesOf({}).join(", ")} }] }
+  { clusterId, directory, window, members: [{ name, stake, config, peer, ${namesOf({}).join(", ")} }] }
   With --etcd, each member also has etcd.
   With --secure, it also has { admin, tokenFile, caFile }, with --byzantine keyFile instead of tokenFile.
   If the command has created ${OPERATOR_KEY_FILE}, the object also has operatorKeyFile.
@@ -192,6 +198,7 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
     )
     .option("--operator-threshold <keys>", "how many of them must approve (default: a majority)", wholeNumber(1, 100))
     .option("--stakes <3,1,1>", "stake of each member (default: 1 each)", list(wholeNumber(1, STAKE_TOTAL_MAX)))
+    .option("--regions <a,b,c>", "region of each member; distant regions get a window of open rounds", list(region))
     .addOption(
       new Option("--durability <level>", "where a write is stored before it is acknowledged")
         .choices(["fsync", "os", "memory"] as const)
@@ -214,10 +221,15 @@ async function createCluster(
   const members = readMembers(words, secure !== undefined, options, stakes);
   const crash = options.crash ?? defaultCrash(totalStake(members.map(({ stake }) => stake)), byzantine);
   const fault = { crash, byzantine };
-  const { clusterId, operators } = await makeCluster({
+  const {
+    clusterId,
+    operators,
+    window = 1,
+  } = await makeCluster({
     directory,
     members,
     fault,
+    regions: options.regions,
     operators: operatorsOf(options),
     durability,
     secure,
@@ -239,7 +251,9 @@ async function createCluster(
   };
   const operatorKeyFile = operators && !options.operators ? `${directory}/${OPERATOR_KEY_FILE}` : undefined;
   if (json) {
-    context.stdout(`${JSON.stringify({ clusterId, directory, members: written, ...files, operatorKeyFile })}\n`);
+    context.stdout(
+      `${JSON.stringify({ clusterId, directory, window, members: written, ...files, operatorKeyFile })}\n`,
+    );
     return;
   }
   // `quorate local` sets the addresses itself, so it fits only members that already have those.
@@ -259,6 +273,7 @@ async function createCluster(
       ];
   const lines = [
     `cluster ${clusterId}: ${members.length} members, ${printTolerance(members, fault)}`,
+    ...(options.regions === undefined ? [] : [`window: ${printWindow(window)}`]),
     "",
     ...memberColumns(
       [
@@ -334,12 +349,10 @@ const wholeStake = wholeNumber(0, STAKE_TOTAL_MAX);
 function readMembers(
   words: readonly string[],
   isSecure: boolean,
-  flags: ServerFlags,
+  flags: ServerFlags & Pick<NewClusterOptions, "regions">,
   stakes: readonly number[] = words.map(() => 1),
 ): readonly NewMember[] {
-  if (stakes.length !== words.length) {
-    throw new UsageError(`--stakes has ${stakes.length} values for ${words.length} members: give one for each`);
-  }
+  checkOneForEach(words.length, { stakes, regions: flags.regions });
   const hosts: string[] = [];
   return words.map((word, index) => {
     const [, name = "", address = ""] = /^([^=]*)=(.*)$/.exec(word) ?? [];

@@ -14,8 +14,8 @@ import { readReplicaFiles } from "../config/replica-files.ts";
 import { hasStake, SERVERS, serversWith } from "../services/services.ts";
 import { type Context, commandName, type Io } from "./base/io.ts";
 import { describeLedger, servicesWithCandidates, servicesWithLedger, withChainId } from "./base/ledger-option.ts";
-import { JSON_HELP, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./base/options.ts";
-import { columns } from "./base/text.ts";
+import { JSON_HELP, list, REGIONS_HELP, region, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./base/options.ts";
+import { columns, printWindow } from "./base/text.ts";
 import {
   checkPorts,
   describeLost,
@@ -37,12 +37,17 @@ export function addLocal(program: Command, context: Context): void {
   program
     .command("local")
     .description("run a whole cluster on this machine: real processes, disks and TLS")
-    .option("--replicas <n>", "number of replicas (default: 5)", wholeNumber(1, MEMBERS_MAX))
+    .option("--replicas <n>", "number of replicas (default: 5, or as many as --regions)", wholeNumber(1, MEMBERS_MAX))
     .option("--byzantine <n>", "replicas that may be Byzantine (default: 0)", wholeNumber(0, MEMBERS_MAX))
     .option(
       "--crash <n>",
       "replicas that may crash (default: the most that --byzantine allows)",
       wholeNumber(0, MEMBERS_MAX),
+    )
+    .addOption(
+      new Option("--regions <a,b,c>", "delay the links as between these regions, one for each replica")
+        .argParser(list(region))
+        .conflicts("inProcess"),
     )
     .option(
       "--dir <dir>",
@@ -96,15 +101,19 @@ Processes:
   The page Members of the console adds, replaces and removes replicas.
   Ctrl-C stops all replicas in order; a second Ctrl-C kills them. No replica outlives this process.
 
+${REGIONS_HELP}
+  A new cluster gets the window that suits them. The delays last for this run; see docs/regions.md.
+
 --json prints one object when the cluster is ready:
-  { directory, clusterId, proxy, members: [{ name, pid, ${serversWith({})
+  { directory, clusterId, proxy, window, members: [{ name, pid, ${serversWith({})
     .map(({ name }) => name)
     .join(", ")}, peers }] }
-  With --etcd, each member also has etcd.
+  With --etcd, each member also has etcd, and with --regions its region.
 
 Examples:
   quorate local
-  quorate local --replicas 4 --byzantine 1 --dir cluster`,
+  quorate local --replicas 4 --byzantine 1 --dir cluster
+  quorate local --regions virginia,washington,dublin`,
     )
     .action(async ({ dir, json, inProcess, restart, ledger, chainId, for: seconds, ...options }) => {
       const isTemporary = dir === undefined;
@@ -148,7 +157,7 @@ const FASTER_NODE = 24;
 
 function printCluster(files: LocalClusterFiles, text: ClusterText): string {
   const { directory, genesis, isExisting } = files;
-  const { command, fault, isTemporary, members, pids, proxyUrl } = text;
+  const { command, fault, isTemporary, members, pids, proxyUrl, window } = text;
   const { crash, byzantine } = fault;
   const first = members[0]!;
   const last = members.at(-1)!;
@@ -166,16 +175,20 @@ function printCluster(files: LocalClusterFiles, text: ClusterText): string {
     `  ${isExisting ? "Existing" : "New"} cluster of ${members.length} replicas; ${tolerated}. Every replica accepts every command.`,
     "",
     ...columns([
-      ["", ...serversWith(files).map(({ name }) => name), "process"],
+      ["", ...serversWith(files).map(({ name }) => name), "process", ...(files.regions ? ["region"] : [])],
       ...members.map((member) => [
         member.name,
         ...serversWith(files).map(
           ({ name, scheme }) => `${scheme === undefined ? "" : `${scheme}://`}${printAddress(member.servers[name]!)}`,
         ),
         String(pids.get(member.name) ?? process.pid),
+        ...(member.region ? [member.region] : []),
       ]),
     ]),
     "",
+    ...(files.regions
+      ? [`  The links have the delays of these regions. The window has ${printWindow(window)}.`, ""]
+      : []),
     `  One URL for Redis clients, which hides failed replicas: ${proxyUrl}`,
     "",
     ...describeLedger(
@@ -216,14 +229,15 @@ function printCluster(files: LocalClusterFiles, text: ClusterText): string {
   ].join("\n");
 }
 
-function toJson({ directory, genesis }: LocalClusterFiles, { members, pids, proxyUrl }: ClusterText): string {
-  const shown = members.map(({ name, peer, servers }) => ({
+function toJson({ directory, genesis }: LocalClusterFiles, { members, pids, proxyUrl, window }: ClusterText): string {
+  const shown = members.map(({ name, peer, region, servers }) => ({
     name,
+    region,
     pid: pids.get(name),
     ...printServers({ servers }),
     peers: printAddress(peer),
   }));
-  return `${JSON.stringify({ directory, clusterId: genesis.clusterId, proxy: proxyUrl, members: shown })}\n`;
+  return `${JSON.stringify({ directory, clusterId: genesis.clusterId, proxy: proxyUrl, window, members: shown })}\n`;
 }
 
 /** Turns signals, the end of the parent process and a time limit into requests to stop. */
@@ -289,8 +303,8 @@ async function runInProcess(cluster: LocalClusterFiles, { io, stop, show }: InPr
       await new Promise((resolve) => setTimeout(resolve, READY_POLL_MS));
     }
     const members = cluster.members.filter((_, at) => replicas[at]!.role !== "retired");
-    const { fault } = replicas.find(({ role }) => role !== "retired")?.epoch ?? cluster.genesis;
-    show({ members, fault, pids: new Map() });
+    const { fault, window = 1 } = replicas.find(({ role }) => role !== "retired")?.epoch ?? cluster.genesis;
+    show({ members, fault, window, pids: new Map() });
     const stopped = await Promise.race([stop.requested, ...ends]);
     if (stopped?.failure !== undefined) throw stopped.failure;
     io.stderr("quorate: stopping\n");

@@ -10,12 +10,15 @@ import { join } from "node:path";
 import {
   ALLOCATED_BYTES_MIN,
   type CommitteeOptions,
+  chooseWindow,
   createCommittee,
   DEFAULT_LIMITS,
+  delaysBetween,
   type FaultBounds,
   type Genesis,
   genesisHash,
   heapBytesFor,
+  type RegionName,
   toHex,
 } from "@quorate/core";
 import {
@@ -89,6 +92,8 @@ export interface NewClusterOptions {
    */
   readonly isLocal?: boolean;
   readonly fault: FaultBounds;
+  /** The region of each member, from which the window of the first epoch is chosen. Without them, one round is open. */
+  readonly regions?: readonly RegionName[] | undefined;
   /** Default in Byzantine mode without stake: one new key, which is written to `OPERATOR_KEY_FILE`. */
   readonly operators?: Genesis["operators"];
   readonly durability: Durability;
@@ -125,7 +130,7 @@ function checkHeapOption(heapMib: number, valueBytesMax: number = DEFAULT_LIMITS
 }
 
 async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
-  const { candidates = [], directory, members, fault, heapMib, valueMib } = options;
+  const { candidates = [], directory, members, fault, heapMib, regions, valueMib } = options;
   const keyed = [...members, ...candidates].map((member, at) => {
     return { ...member, key: makeKeyPair(), isMember: at < members.length };
   });
@@ -134,7 +139,7 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
     members: keyed.slice(0, members.length).map(({ name, stake, key }) => ({ name, stake, publicKey: key.publicKey })),
     fault,
   };
-  createCommittee(committee);
+  const checked = createCommittee(committee);
   const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
   if (heapMib !== undefined) checkHeapOption(heapMib, limits.valueBytesMax ?? options.backup?.valueBytesMax);
   const heapBytes = heapMib === undefined ? heapBytesOfMachine(options.isLocal ? keyed.length : 1) : heapMib * 2 ** 20;
@@ -157,7 +162,8 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
   const needsOperator = fault.byzantine > 0 && options.operators === undefined && !hasStake({ services });
   const operator = needsOperator ? makeKeyPair() : undefined;
   const operators = operator ? { keys: [toHex(operator.publicKey)], threshold: 1 } : options.operators;
-  const genesis = newGenesis({ ...committee, operators, limits, heapBytes, services, users }, options.backup);
+  const window = regions === undefined || hasStake({ services }) ? 1 : chooseWindow(checked, delaysBetween(regions));
+  const genesis = newGenesis({ ...committee, window, operators, limits, heapBytes, services, users }, options.backup);
   syncWithParents([directory], REPEAT);
   await claim(directory, keyed[0]!.name);
   try {

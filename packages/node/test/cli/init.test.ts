@@ -71,6 +71,26 @@ describe("quorate init", () => {
     expect(genesis.restoredFrom).toBe("c".repeat(32));
   });
 
+  it("init and restore choose the window from --regions, and only where a window is allowed", async () => {
+    const windowAfter = async (verb: readonly string[], members: string, ...flags: string[]) => {
+      const dir = join(fresh(), "cluster");
+      const { stdout } = await run(...verb, "--members", members, "--dir", dir, "--json", ...flags);
+      const { window = 1 } = (await readReplicaFiles(await load(dir, "a"))).genesis;
+      expect(JSON.parse(stdout).window).toBe(window);
+      return window;
+    };
+    const far = "virginia,washington,dublin";
+    expect(await windowAfter(["init"], THREE, "--regions", far)).toBe(9);
+    expect(await windowAfter(["restore", writeBackup()], THREE, "--regions", far)).toBe(9);
+    expect(await windowAfter(["init"], THREE, "--regions", "virginia,virginia,dublin")).toBe(1);
+    expect(await windowAfter(["init"], THREE)).toBe(1);
+    expect(await windowAfter(["init"], `${THREE},d=d:9001`, "--regions", `${far},tokyo`, "--byzantine", "1")).toBe(1);
+    expect(await run("init", "--members", THREE, "--dir", fresh(), "--regions", "tokyo")).toMatchObject({
+      code: 2,
+      stderr: expect.stringContaining("--regions has 1 values for 3 members"),
+    });
+  });
+
   it("names quorate local only for members that have its addresses", async () => {
     const init = async (members: string, ...flags: string[]) =>
       (await run("init", "--members", members, "--dir", join(fresh(), "cluster"), ...flags)).stdout;

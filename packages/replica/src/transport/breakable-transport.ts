@@ -1,6 +1,6 @@
-// A transport that can be disconnected and slowed down while it is open, to try faults on a local cluster.
+// A transport that can be disconnected and slowed down while it is open, to try faults and distances on a local cluster.
 
-import type { MemberNumber } from "@quorate/core";
+import type { MemberNumber, Millis } from "@quorate/core";
 import { type Channel, isProposal } from "@quorate/engine";
 import type { Roster, Transport, TransportEvents } from "./transport.ts";
 
@@ -10,6 +10,9 @@ export interface LinkFaults {
   /** Whether the replica equivocates, by sending a second, different block after each of its proposals. */
   readonly isEquivocating: boolean;
 }
+
+/** The delay that is added to each frame from a peer, by the name of that peer. */
+export type LinkDelays = Readonly<Record<string, Millis>>;
 
 export const NO_LINK_FAULTS: LinkFaults = { isCut: false, isSlow: false, isEquivocating: false };
 
@@ -30,6 +33,7 @@ export class BreakableTransport implements Transport {
   readonly #up = new Set<MemberNumber>();
   #roster: Roster | undefined;
   #faults: LinkFaults;
+  #delays: ReadonlyMap<string, Millis> = new Map();
   /**
    * The promise of the latest call of `set`, which may open or close the underlying transport. The next call waits for it, so
    * that opening and closing never overlap.
@@ -90,6 +94,18 @@ export class BreakableTransport implements Transport {
     return this.#changing;
   }
 
+  setDelays(delays: LinkDelays): void {
+    this.#delays = new Map(Object.entries(delays));
+  }
+
+  #delayOf(peer: MemberNumber): Millis {
+    const slowMs = this.#faults.isSlow ? SLOW_MS : 0;
+    // Each replica that `quorate start` runs has this transport, and normally no delays.
+    if (this.#delays.size === 0) return slowMs;
+    const name = this.#roster?.peers.find(({ number }) => number === peer)?.name ?? "";
+    return slowMs + (this.#delays.get(name) ?? 0);
+  }
+
   async #apply(): Promise<void> {
     if (this.#isClosed || this.#events === undefined) return;
     const { isCut } = this.#faults;
@@ -119,9 +135,10 @@ export class BreakableTransport implements Transport {
         if (isCurrent() && this.#up.delete(peer)) events.down(peer);
       },
       frame: (from, bytes, channel) => {
-        if (!this.#faults.isSlow) events.frame(from, bytes, channel);
+        const delayMs = this.#delayOf(from);
+        if (delayMs === 0) events.frame(from, bytes, channel);
         // Timers of the same length run in order, so frames stay in order.
-        else setTimeout(() => isCurrent() && this.#up.has(from) && events.frame(from, bytes, channel), SLOW_MS);
+        else setTimeout(() => isCurrent() && this.#up.has(from) && events.frame(from, bytes, channel), delayMs);
       },
     };
   }

@@ -1,11 +1,11 @@
 // The files of a local cluster. Flags never change an existing cluster: those that ask for another committee are refused.
-// Ports and durability may differ at each start; replicas receive them as flags.
+// Ports, durability and regions may differ at each start; replicas receive them as flags or messages.
 import { existsSync, writeFileSync } from "node:fs";
 import { readdir, readFile } from "node:fs/promises";
 import { createServer } from "node:net";
 import { join } from "node:path";
-import { defaultCrash, type Genesis, toHex } from "@quorate/core";
-import { type Durability, makeKeyPair, writePrivateKey } from "@quorate/replica";
+import { defaultCrash, type Genesis, oneWayDelayMs, type RegionName, toHex } from "@quorate/core";
+import { type Durability, type LinkDelays, makeKeyPair, writePrivateKey } from "@quorate/replica";
 import { type Address, printAddress } from "@quorate/server";
 import { ADMIN_KEY_FILE, keyAdministrator } from "../../config/credentials.ts";
 import { readGenesis } from "../../config/genesis-file.ts";
@@ -13,6 +13,7 @@ import { readProgress, writeProgress } from "../../config/join-progress.ts";
 import { CONFIG_FILE, GENESIS_FILE, localServers, makeCluster, type NewMember } from "../../config/new-cluster.ts";
 import { type ConfigProblem, ConfigProblems } from "../../config/problem.ts";
 import { SERVERS, type ServerFlags } from "../../services/services.ts";
+import { checkOneForEach } from "../base/options.ts";
 
 export const PEER_PORT = 9_000;
 
@@ -23,6 +24,8 @@ export interface LocalMember extends Omit<NewMember, "stake"> {
   readonly folder: string;
   readonly config: string;
   readonly log: string;
+  /** The region whose distances the links of this replica imitate. */
+  readonly region: RegionName | undefined;
 }
 
 export interface LocalClusterFiles extends LocalClusterRequest {
@@ -43,6 +46,8 @@ export interface LocalClusterRequest extends ServerFlags {
   readonly candidates?: number | undefined;
   readonly byzantine?: number | undefined;
   readonly crash?: number | undefined;
+  /** The region of each replica. Replicas that join later take these regions again, in order. */
+  readonly regions?: readonly RegionName[] | undefined;
   readonly durability?: Durability | undefined;
   readonly valueMib?: number | undefined;
   readonly services?: Genesis["services"];
@@ -92,7 +97,15 @@ export function localMember(request: LocalClusterRequest, name: string, place: n
     folder,
     config: join(folder, CONFIG_FILE),
     log: join(folder, "log.jsonl"),
+    region: request.regions?.[(place - 1) % request.regions.length],
   };
+}
+
+/** Returns the delay of a message from each replica to this one, by the name of the sender. It is empty without regions. */
+export function delaysTo({ region }: LocalMember, senders: readonly LocalMember[]): LinkDelays {
+  return Object.fromEntries(
+    senders.flatMap((sender) => (region && sender.region ? [[sender.name, oneWayDelayMs(sender.region, region)]] : [])),
+  );
 }
 
 /** Marks the folder of a replica as removed, so that later starts of the cluster omit the replica. Its files stay. */
@@ -131,10 +144,14 @@ export function flagsOf(
 }
 
 async function createCluster(request: LocalClusterRequest): Promise<Genesis> {
-  const { directory, durability = "fsync", valueMib, services } = request;
+  const { directory, durability = "fsync", regions, valueMib, services } = request;
   // The members of a ledger usually do not trust each other.
   const hasLedger = services?.["ledger"] !== undefined;
-  const { replicas = hasLedger ? 4 : 5, byzantine = hasLedger && replicas >= 4 && !request.crash ? 1 : 0 } = request;
+  const {
+    replicas = regions?.length ?? (hasLedger ? 4 : 5),
+    byzantine = hasLedger && replicas >= 4 && !request.crash ? 1 : 0,
+  } = request;
+  checkOneForEach(replicas, { regions });
   const all = Array.from({ length: request.candidates ?? replicas }, (_, index) => {
     return { name: `r${index + 1}`, stake: 1, ...portsOf(index, request) };
   });
@@ -144,7 +161,7 @@ async function createCluster(request: LocalClusterRequest): Promise<Genesis> {
   const operators = key && byzantine > 0 ? { keys: [toHex(key.publicKey)], threshold: 1 } : undefined;
   const users = key && [keyAdministrator("admin", key)];
   const options = { directory, members, candidates, fault, durability, valueMib, services, operators, users };
-  const genesis = await makeCluster({ ...options, isLocal: true });
+  const genesis = await makeCluster({ ...options, regions, isLocal: true });
   if (key !== undefined) await writePrivateKey(join(directory, ADMIN_KEY_FILE), key.privateKey);
   for (const { name } of candidates) await writeProgress(join(directory, name), { invitation: "", isJoined: true });
   return genesis;
@@ -167,6 +184,7 @@ function checkRequest(
   count: number,
   { directory, ...request }: LocalClusterRequest,
 ): void {
+  if (request.regions?.length !== members.length) checkOneForEach(count, { regions: request.regions });
   const flags = [
     ["replicas", request.replicas, request.replicas === members.length ? members.length : count],
     ["byzantine", request.byzantine, fault.byzantine],

@@ -4,7 +4,7 @@
 
 import type { Fault, MemberCondition } from "@quorate/client/api";
 import type { FaultControls } from "@quorate/http";
-import { BreakableTransport, type LinkFaults, NO_LINK_FAULTS, type Transport } from "@quorate/replica";
+import { BreakableTransport, type LinkDelays, type LinkFaults, NO_LINK_FAULTS, type Transport } from "@quorate/replica";
 import type { Host } from "../base/io.ts";
 
 /**
@@ -17,6 +17,7 @@ export interface ClusterMessage {
   readonly freePlace: number;
   /** The faults to inject into the links of the replica that receives this message. */
   readonly links: LinkFaults;
+  readonly delays: LinkDelays;
 }
 
 /** The message with which a replica of a local cluster asks its parent process to inject a fault into a member. */
@@ -48,16 +49,19 @@ export class LocalFaults implements FaultControls {
   conditions: readonly MemberCondition[] | undefined;
   freePlace = 1;
   #links = NO_LINK_FAULTS;
+  #delays: LinkDelays = {};
   #transport: BreakableTransport | undefined;
 
   constructor(host: Host) {
     this.#host = host;
     host.receive((message) => {
-      const { freePlace, kind, links, members } = message as ClusterMessage;
+      const { delays, freePlace, kind, links, members } = message as ClusterMessage;
       if (kind !== "local-cluster") return;
       this.conditions = members;
       this.freePlace = freePlace;
       this.#links = links;
+      this.#delays = delays;
+      this.#transport?.setDelays(delays);
       void this.#transport?.set(links);
     });
   }
@@ -76,6 +80,7 @@ export class LocalFaults implements FaultControls {
 
   transport(create: () => Transport): Transport {
     this.#transport = new BreakableTransport(create, this.#links);
+    this.#transport.setDelays(this.#delays);
     return this.#transport;
   }
 }
