@@ -81,6 +81,8 @@ export class Replicas {
   members: readonly number[];
   /** The path of the newest `quorate` bundle. New members start with it; the others keep their bundle until `install`. */
   entry: string;
+  /** The number of open rounds. */
+  window = 1;
   readonly #journal: Journal;
   readonly #mayEnd = new WeakSet<ChildProcess>();
   readonly #installed = new Map<number, string>();

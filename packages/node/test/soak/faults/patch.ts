@@ -6,12 +6,15 @@ import { continualIn } from "../coverage.ts";
 import { PATIENCE_MS } from "../journal.ts";
 import { LASTING, nameOf } from "../replicas.ts";
 import type { Fault, Soak } from "../soak.ts";
+import { setWindow } from "./window.ts";
 
 const COUNTS = "fedcba9876543210";
 const POLL_MS = 1000;
 
 export const beginPatch: Fault = async (soak) => {
   const { journal, replicas } = soak;
+  // The patch must overlap with riders, and a window has none.
+  await setWindow(soak, 1);
   replicas.entry = await bundleNextBuild("next", COUNTS);
   await patch(soak, LASTING);
   await replicas.count();

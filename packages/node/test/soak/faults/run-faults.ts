@@ -8,6 +8,7 @@ import { outage, partition } from "./partition.ts";
 import { beginPatch, continuePatch } from "./patch.ts";
 import { replace } from "./replace.ts";
 import { upgrade } from "./upgrade.ts";
+import { toggleWindow } from "./window.ts";
 import { wipe } from "./wipe.ts";
 
 const CALM_MS_MAX = 8000;
@@ -18,7 +19,7 @@ const CALM_MS_MAX = 8000;
  */
 export async function runFaults(soak: Soak, minutes: number, recovery: () => Promise<void>): Promise<void> {
   const { journal, replicas, rng } = soak;
-  const faults = [kill, freeze, partition, wipe, replace, ...(replicas.mode === "byzantine" ? [equivocate] : [])];
+  const faults = [kill, freeze, partition, wipe, replace, replicas.mode === "byzantine" ? equivocate : toggleWindow];
   // The upgrade and the patch restart the lasting replica, so they come early.
   let round: Fault[] = [...rng.shuffle(faults).toSpliced(rng.integer(3), 0, upgrade, beginPatch), outage];
   for (;;) {
