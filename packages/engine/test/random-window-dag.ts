@@ -30,7 +30,8 @@ export function randomWindowDag(rng: Rng, committee: Committee, { rounds, weakDe
     const parents = isLost ? [] : blocks.slice(-1);
     const others = rng.shuffle([...authors.keys()]).filter((other) => other !== author);
     for (const other of others.sort((a, b) => Number(a === ignores) - Number(b === ignores))) {
-      const above = (lowest: number) => authors[other]!.blocks.filter((old) => old.round >= lowest && old.round < round);
+      const above = (lowest: number) =>
+        authors[other]!.blocks.filter((old) => old.round >= lowest && old.round < round);
       const lacksStrong = round > 1 && !parents.some((parent) => parent.round === round - 1);
       const lacksQuorum = round > window && stakeOf(parents, round) < thresholds.quorum;
       const strong = lacksStrong ? above(round - 1) : [];
@@ -45,7 +46,8 @@ export function randomWindowDag(rng: Rng, committee: Committee, { rounds, weakDe
   const make = (author: number, round: number): BlockSpec[] => {
     const state = authors[author]!;
     const last = state.blocks.at(-1)?.round ?? 0;
-    const parents = last === round || (state.isLost && round < last + 2 * window) ? undefined : chooseParents(author, round);
+    const parents =
+      last === round || (state.isLost && round < last + 2 * window) ? undefined : chooseParents(author, round);
     if (parents === undefined) return [];
     state.clock += rng.integer(10);
     const block = {

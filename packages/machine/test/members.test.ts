@@ -280,7 +280,10 @@ describe("a change of the fault model", () => {
 
   it("is refused with a window, and Byzantine mode refuses a window", () => {
     const driver = four();
-    expect([driver.cli("MEMBER.WINDOW 8"), driver.cli("MEMBER.SET r1 ADDRESS a:1")]).toEqual(["(integer) 1", "(integer) 2"]);
+    expect([driver.cli("MEMBER.WINDOW 8"), driver.cli("MEMBER.SET r1 ADDRESS a:1")]).toEqual([
+      "(integer) 1",
+      "(integer) 2",
+    ]);
     expect([driver.machine.membership.window, driver.cli(ENTER)]).toEqual([8, expect.stringMatching(/has no window/)]);
     driver.cli("MEMBER.WINDOW 1");
     while (driver.cli(ENTER) === "PREPARING") driver.time++;

@@ -33,7 +33,7 @@ export function statusReport({ members = [], count = 5, ...rest }: Changes = {})
   const reached = reachable >= needed;
   return {
     version: "0.1.0",
-    cluster: { id: "00".repeat(16), fault: { crash, byzantine: 0 }, stake, quorum: needed, services: [] },
+    cluster: { id: "00".repeat(16), fault: { crash, byzantine: 0 }, window: 1, stake, quorum: needed, services: [] },
     replica: { name: "a", number: 0, uptimeSeconds: 600, incarnation: 1, durability: "fsync" },
     epoch: 0,
     role: "member",

@@ -47,6 +47,7 @@ export async function getMembers(exchange: Exchange): Promise<void> {
     cluster: replica.genesis.clusterId,
     epoch: roster.epoch,
     fault: roster.fault,
+    window: roster.window,
     tolerance: stageOf(roster),
     members: await Promise.all(members),
     joining: roster.joining,

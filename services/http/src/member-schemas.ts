@@ -94,6 +94,7 @@ export const membersReport: z.ZodType<MembersReport> = z.strictObject({
   cluster: z.string(),
   epoch: whole,
   fault: z.strictObject({ crash: whole, byzantine: whole }),
+  window: whole,
   tolerance: stage,
   members: listOf(
     z.strictObject({

@@ -330,6 +330,7 @@ export const statusReport: z.ZodType<StatusReport> = z.strictObject({
   cluster: z.strictObject({
     id: z.string(),
     fault: z.strictObject({ crash: whole, byzantine: whole }),
+    window: whole,
     stake: whole,
     quorum: whole,
     services: listOf(z.string()),
@@ -478,7 +479,7 @@ const graphBlock = z.strictObject({
   author: whole,
   round: whole,
   commands: whole,
-  parents: listOf(whole),
+  parents: listOf(whole.nullable()),
   votes: whole,
   isOrdered: z.boolean(),
 });

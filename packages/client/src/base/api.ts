@@ -264,6 +264,8 @@ export interface StatusReport {
   readonly cluster: {
     readonly id: string;
     readonly fault: { readonly crash: number; readonly byzantine: number };
+    /** The number of open rounds. It is above 1 only for members in distant regions. */
+    readonly window: number;
     readonly stake: number;
     /** The stake that a quorum needs. */
     readonly quorum: number;
@@ -383,6 +385,8 @@ export interface MembersReport {
   readonly cluster: string;
   readonly epoch: number;
   readonly fault: StatusReport["cluster"]["fault"];
+  /** The number of open rounds. */
+  readonly window: number;
   readonly tolerance: PlanStage;
   readonly members: readonly (Pick<MemberReport, "name" | "number" | "stake" | "self"> & {
     readonly state: "up" | "down" | "recovering";
@@ -648,8 +652,11 @@ export interface GraphBlock {
   readonly round: number;
   /** The number of commands in the block. */
   readonly commands: number;
-  /** The authors of the block's parents in the previous round. */
-  readonly parents: readonly number[];
+  /**
+   * For each author, the round of its block that this block references and votes for; null without such a parent. With one open
+   * round, that is the previous round. With a window, it can be older, and the vote also covers the author's earlier blocks.
+   */
+  readonly parents: readonly (number | null)[];
   /** The total stake of the members that vote for the block. */
   readonly votes: number;
   /** Whether a commit has put the block's commands into the log. It is always true for an empty block. */
@@ -703,6 +710,7 @@ export type DiagnosticKind =
   | "member-behind"
   | "slow-link"
   | "late-blocks"
+  | "other-window"
   | "clock-offset"
   | "not-ready"
   | "logs-lost"

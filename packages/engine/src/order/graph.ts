@@ -2,7 +2,7 @@
 import type { AuthorIndex, Committee, Round } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
 import { COMMIT, type Dag, type RoundState, SKIP } from "../dag/dag.ts";
-import { hasMember, type Mask } from "../dag/mask.ts";
+import { hasMember } from "../dag/mask.ts";
 import type { Committer } from "./committer.ts";
 
 export interface GraphBlock {
@@ -10,8 +10,11 @@ export interface GraphBlock {
   readonly round: Round;
   /** The number of commands in the block. */
   readonly commands: number;
-  /** The authors of the block's parents in the previous round. */
-  readonly parents: readonly AuthorIndex[];
+  /**
+   * For each member, the round of its newest block among this block's parents in the window; null without such a parent. Older
+   * parents are no votes.
+   */
+  readonly parents: readonly (Round | null)[];
   /** Stake of the members that vote for the block. */
   readonly votes: number;
   /** Whether the block is in the history of a committed anchor. Always true for an empty block, which has nothing to order. */
@@ -56,24 +59,24 @@ export function graphOf(committee: Committee, dag: Dag, committer: Committer, fr
         : null;
     rounds.push({
       round,
-      blocks: committee.members.map((_, author) => describe(state?.blocks[author], dag.members)),
+      blocks: committee.members.map((_, author) => describe(state?.blocks[author], dag)),
       slots: committee.members.map((_, author) => stateOf(author)),
       riders: (state?.blocks ?? []).flatMap((block) =>
-        block?.isRider ? { ...describe(block, dag.members)!, slot: stateOf(block.author) } : [],
+        block?.isRider ? { ...describe(block, dag)!, slot: stateOf(block.author) } : [],
       ),
     });
   }
   return rounds;
 }
 
-function describe(block: Block | undefined, members: number): GraphBlock | null {
+function describe(block: Block | undefined, dag: Dag): GraphBlock | null {
   if (block === undefined) return null;
   const { commands, inCommittedHistory, isEmpty, member, round, voteStake } = block;
   return {
     author: member,
     round,
     commands,
-    parents: membersOf(block.strongParents, members),
+    parents: parentsOf(block, dag),
     votes: voteStake,
     isOrdered: inCommittedHistory || isEmpty,
   };
@@ -89,6 +92,10 @@ function slotOf(state: RoundState | undefined, author: AuthorIndex, isPassed: bo
   return block === undefined ? "skipped" : "empty";
 }
 
-function membersOf(mask: Mask, members: number): AuthorIndex[] {
-  return Array.from({ length: members }, (_, member) => member).filter((member) => hasMember(mask, member));
+function parentsOf({ parents, round, strongParents }: Block, { members, window }: Dag): (Round | null)[] {
+  const rounds = Array.from({ length: members }, (_, member) => (hasMember(strongParents, member) ? round - 1 : null));
+  for (const parent of parents)
+    if (!parent.isRider && parent.round < round && parent.round >= round - window)
+      rounds[parent.author] = Math.max(parent.round, rounds[parent.author] ?? 0);
+  return rounds;
 }

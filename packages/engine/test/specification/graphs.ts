@@ -44,10 +44,12 @@ export function makeGraph(seed: number, isByzantine: boolean, rounds: number, wi
   const [slotDrop, slotRegain] = [1 + rng.integer(3), 1 + rng.integer(4)];
   const rules = rulesOfEpoch({ ...DEFAULT_RULES, ...genesis.limits, slotDrop, slotRegain }, committee);
   const options = { rounds, weakDepth: rules.weakDepth };
-  const specs = window === 1 ? close(randomDag(rng, committee, options), committee) : randomWindowDag(rng, committee, options);
+  const specs =
+    window === 1 ? close(randomDag(rng, committee, options), committee) : randomWindowDag(rng, committee, options);
   const writer = new BlockWriter(rng, signers);
   const blocks = (window === 1 ? specs : specs.slice(0, -1)).map((spec) => writer.add(spec));
-  const { forged, malformed } = window === 1 ? writer.invalidAfter(specs.at(-1)!) : writer.invalidInWindow(specs.at(-1)!);
+  const { forged, malformed } =
+    window === 1 ? writer.invalidAfter(specs.at(-1)!) : writer.invalidInWindow(specs.at(-1)!);
   return {
     genesis: toHex(encodeGenesis(genesis)),
     epochs: epochs.map((end) => toHex(encodeEpochCertificate(end))),

@@ -17,7 +17,7 @@ import { EXIT, exitCodeOf } from "./base/exit-code.ts";
 import type { Context } from "./base/io.ts";
 import { JSON_HELP } from "./base/options.ts";
 import { problemError, Remote, withSignInAdvice } from "./base/remote.ts";
-import { columns, memberColumns } from "./base/text.ts";
+import { columns, memberColumns, printWindow } from "./base/text.ts";
 import { withHashedSecrets } from "./base/user-key.ts";
 
 export const URL_HELP = "HTTP API of a replica (QUORATE_URL; default: the local cluster, ports 8001 to 8009)";
@@ -48,7 +48,7 @@ Exit codes:
   ${EXIT.ok} the replica is ready; ${EXIT.unavailable} it is not ready, or no replica responded
 
 --json prints the response of /v1/status:
-  { version, cluster { id, rule, fault, stake, quorum },
+  { version, cluster { id, fault, window, stake, quorum },
     replica { name, index, uptimeSeconds, incarnation, durability },
     mode, ready, quorum { reachable, needed, reached },
     transfer { commitIndex, bytes, doneBytes, fetchedBytes, bytesPerSecond, remainingMs, sources },
@@ -101,6 +101,7 @@ function printStatus(report: StatusReport, url: string): string {
       ],
       ["commit", `${report.appliedIndex} applied, ${report.commitIndex} decided`],
       ["round", `${report.round}; decided below ${report.undecidedRound}`],
+      ...(cluster.window > 1 ? [["window", printWindow(cluster.window)]] : []),
       ["log", `${(storage.logBytes / 2 ** 20).toFixed(0)} MiB, durability ${replica.durability}${pressure}`],
       ...(storage.encryption === undefined ? [] : [["encryption", `key ${storage.encryption.key}`]]),
       ["uptime", printDuration(replica.uptimeSeconds * 1000)],

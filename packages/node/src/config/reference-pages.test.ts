@@ -80,6 +80,7 @@ describe("docs/reference/metrics.md", () => {
         isUpgrading: false,
         isImporting: false,
         isOpenDespiteUsers: false,
+        areMembersSelected: false,
         lastFlush: undefined,
       }),
       transport,

@@ -1,9 +1,11 @@
 // Diagnostics about the other members: those that are missing, behind, slow or Byzantine, or whose clocks differ.
 import type { Diagnostic, MemberReport, StatusReport } from "@quorate/client/api";
 import { type StakeWords, stakeWords } from "@quorate/core";
+import { stretchOf } from "@quorate/engine";
 import { type ExplainInput, UNDECIDED_MS } from "./explain-input.ts";
 import { printDuration } from "./print-duration.ts";
 
+/** The lag from which a member is reported, with one open round. */
 const BEHIND_ROUNDS = 64;
 const CLOCK_NOTE_MS = 500;
 const SLOW_RTT_MS = 50;
@@ -90,7 +92,7 @@ function explainPace({ status }: ExplainInput): readonly Diagnostic[] {
   const diagnostics: Diagnostic[] = [];
   for (const { name, round } of others.filter(({ up }) => up)) {
     const rounds = status.round - round;
-    if (rounds < BEHIND_ROUNDS) continue;
+    if (rounds < stretchOf(status.cluster) * BEHIND_ROUNDS) continue;
     diagnostics.push({
       kind: "member-behind",
       severity: "warning",

@@ -62,6 +62,15 @@ const anyInput: fc.Arbitrary<ExplainInput> = fc
   });
 
 describe("explainReport for any status", () => {
+  it("reports a member that is behind after about the same time with a window", () => {
+    const isBehind = (window: number, lag: number): boolean => {
+      const plain = status({ round: 1000, members: [1000, 1000 - lag, 1000, 1000, 1000].map((round) => ({ round })) });
+      const { diagnostics } = explainReport({ status: { ...plain, cluster: { ...plain.cluster, window } } });
+      return diagnostics.some(({ kind }) => kind === "member-behind");
+    };
+    expect([isBehind(1, 64), isBehind(16, 64), isBehind(16, 512)]).toEqual([true, false, true]);
+  });
+
   it("reports for ten minutes that a client was closed because of an overload", () => {
     const [input] = fc.sample(anyInput, 1);
     const after = (agoMs: number) =>

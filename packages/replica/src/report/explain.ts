@@ -12,6 +12,7 @@ import { findInMembers } from "./explain-members.ts";
 import { findInObserver } from "./explain-observer.ts";
 import { explainSpace, findInReplica } from "./explain-replica.ts";
 import { findInSnapshot } from "./explain-snapshot.ts";
+import { findInWindow } from "./explain-window.ts";
 import { findWait, isHeld } from "./waits.ts";
 
 const ORDER: Readonly<Record<Diagnostic["severity"], number>> = { critical: 0, warning: 1, note: 2 };
@@ -43,7 +44,7 @@ function findInOwnCluster(input: ExplainInput): Diagnostic[] {
   if (outside !== undefined) return [outside, ...explainSpace(input)];
   // A member that runs no epoch knows no rounds and no quorum.
   if (input.wait === "epoch-state" && !input.status.ready) return [...findWait(input), ...explainSpace(input)];
-  const inCluster = [findWait, findInReplica, findInMembers, findInLearners, findInSpares, findInLevel];
+  const inCluster = [findWait, findInReplica, findInMembers, findInWindow, findInLearners, findInSpares, findInLevel];
   return [...inCluster, findInUsers, findImport, findInWork, findSkippedWork, findInFeeds].flatMap((findIn) =>
     findIn(input),
   );

@@ -58,6 +58,7 @@ export function statusReport(options: StatusOptions): StatusReport {
     cluster: {
       id: genesis.clusterId,
       fault: epoch.fault,
+      window: epoch.window,
       stake: thresholds.total,
       quorum: thresholds.quorum,
       services: Object.keys(genesis.services ?? {}),

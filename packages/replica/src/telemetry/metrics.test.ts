@@ -54,6 +54,7 @@ function metrics() {
       isUpgrading: false,
       isImporting: false,
       isOpenDespiteUsers: false,
+      areMembersSelected: false,
       lastFlush: undefined,
       audit: {
         admin: { first: 1, last: 2 },

@@ -290,6 +290,7 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
     set(Math.max(0, ...status().members.map(({ self, stake, up }) => (self || up ? stake : 0)))),
   );
 
+  gauge("window", "Number of open rounds in the current epoch.", (set) => set(status().cluster.window));
   gauge("round", "Highest accepted round.", (set) => set(status().round));
   gauge("own_round", "Round of this replica's newest block.", (set) => set(status().ownRound));
   gauge("undecided_round", "Oldest round with an undecided slot.", (set) => set(status().undecidedRound));
