@@ -1,9 +1,10 @@
-// The block graph: a column for each round, a row for each member, and a line for each reference.
+// The block graph: a column for each round, a row for each member, and a line for each vote.
 
 import type { GraphBlock, GraphRound, SlotState } from "@quorate/client/api";
 import { useRef } from "preact/hooks";
 import { t } from "../preferences.ts";
 import { Canvas, type Surface } from "./canvas.tsx";
+import { votesFor } from "./votes.ts";
 
 export interface ChosenSlot {
   readonly round: number;
@@ -14,6 +15,8 @@ interface BlockGraphProps {
   readonly names: readonly string[];
   /** Returns the rounds to draw. It must read the signals on which they depend, so that the graph is redrawn when those change. */
   readonly rounds: () => readonly GraphRound[];
+  /** The number of open rounds. Default: 1. */
+  readonly window?: number;
   readonly chosen: ChosenSlot | undefined;
   readonly onChoose: (slot: ChosenSlot) => void;
 }
@@ -23,15 +26,17 @@ const TOP = 26;
 const COLUMN = 62;
 /** The width of a round's column for large clusters, in pixels. With it, 60 rounds fit on a page. */
 const NARROW_COLUMN = 13;
+/** The width of a round's column with a window, where a vote can come many rounds after its block. */
+const WINDOW_COLUMN = 16;
 
-export function BlockGraph({ chosen, names, onChoose, rounds }: BlockGraphProps) {
+export function BlockGraph({ chosen, names, onChoose, rounds, window = 1 }: BlockGraphProps) {
   const row = names.length > 9 ? 26 : 46;
-  const column = names.length > 9 ? NARROW_COLUMN : COLUMN;
+  const column = names.length > 9 ? NARROW_COLUMN : window > 1 ? WINDOW_COLUMN : COLUMN;
   const shown = useRef<readonly GraphRound[]>([]);
   const draw = (surface: Surface) => {
     const columns = Math.floor((surface.width - LEFT) / column);
-    shown.current = rounds().slice(-columns);
-    drawGraph(surface, { rounds: shown.current, names, row, column, chosen });
+    shown.current = withoutLinger(rounds(), window).slice(-columns);
+    drawGraph(surface, { rounds: shown.current, names, row, column, chosen, window });
   };
   const pick = (x: number, y: number) => {
     const round = shown.current[Math.floor((x - LEFT) / column)]?.round;
@@ -61,7 +66,14 @@ export function BlockGraph({ chosen, names, onChoose, rounds }: BlockGraphProps)
   );
 }
 
+/** With a window, rounds continue for a second after the last command. These empty rounds must not push it out of the picture. */
+function withoutLinger(rounds: readonly GraphRound[], window: number): readonly GraphRound[] {
+  const last = rounds.findLastIndex(({ blocks }) => blocks.some((block) => block !== null && block.commands > 0));
+  return window === 1 || last < 0 ? rounds : rounds.slice(0, last + 2 * window);
+}
+
 interface Picture {
+  readonly window: number;
   readonly rounds: readonly GraphRound[];
   readonly names: readonly string[];
   readonly row: number;
@@ -69,7 +81,7 @@ interface Picture {
   readonly chosen: ChosenSlot | undefined;
 }
 
-export function drawGraph(surface: Surface, { chosen, column, names, rounds, row }: Picture): void {
+export function drawGraph(surface: Surface, { chosen, column, names, rounds, row, window }: Picture): void {
   const { colors, context, font } = surface;
   const size = Math.min(13, row / 2 - 4, column / 2 - 2);
   const xOf = (at: number) => LEFT + (at + 0.5) * column;
@@ -82,18 +94,20 @@ export function drawGraph(surface: Surface, { chosen, column, names, rounds, row
   context.font = `11px ${font}`;
   context.fillStyle = colors.soft;
   for (const [at, { round }] of rounds.entries())
-    if (column > NARROW_COLUMN || round % 5 === 0) context.fillText(String(round), xOf(at), 12);
+    if (column === COLUMN || round % 5 === 0) context.fillText(String(round), xOf(at), 12);
 
   // Votes for the chosen block stand out. Without a choice, all votes are equal.
   const votes = new Path2D();
   const chosenVotes = new Path2D();
   for (const [at, { blocks, round }] of rounds.entries()) {
-    if (at === 0) continue;
-    for (const block of blocks) {
-      for (const parent of block?.parents ?? []) {
-        const path = chosen?.round === round - 1 && chosen.author === parent ? chosenVotes : votes;
-        path.moveTo(xOf(at) - size, yOf(block!.author));
-        path.lineTo(xOf(at - 1) + size, yOf(parent));
+    for (const [author, block] of blocks.entries()) {
+      const isChosen = chosen?.round === round && chosen.author === author;
+      // The votes for all empty blocks of a window would fill the picture.
+      if (window > 1 && !isChosen && block?.commands === 0) continue;
+      const path = isChosen ? chosenVotes : votes;
+      for (const vote of votesFor(rounds, at, author, window)) {
+        path.moveTo(xOf(at + vote.round - round) - size, yOf(vote.author));
+        path.lineTo(xOf(at) + size, yOf(author));
       }
     }
   }

@@ -10,24 +10,30 @@ interface ExplainSlotProps {
   /** The stake that is needed to commit a block. */
   readonly quorum: number;
   readonly total: number;
+  /** The number of open rounds. Default: 1. */
+  readonly window?: number;
 }
 
-export function ExplainSlot({ names, quorum, rounds, slot, total }: ExplainSlotProps) {
+export function ExplainSlot({ names, quorum, rounds, slot, total, window = 1 }: ExplainSlotProps) {
   return (
     <p class="explain-slot" aria-live="polite">
       {slot === undefined ? (
-        <Legend hasRiders={rounds.some(({ riders }) => riders.length > 0)} />
+        <Legend showsCounts={window === 1} hasRiders={rounds.some(({ riders }) => riders.length > 0)} />
       ) : (
-        textOf({ names, quorum, rounds, slot, total }) + riderTextOf({ names, quorum, rounds, slot, total })
+        textOf({ names, quorum, rounds, slot, total, window }) + riderTextOf({ names, quorum, rounds, slot, total })
       )}
     </p>
   );
 }
 
-function Legend({ hasRiders }: { readonly hasRiders: boolean }) {
+function Legend({ hasRiders, showsCounts }: { readonly hasRiders: boolean; readonly showsCounts: boolean }) {
   return (
     <span class="legend">
-      <span class="committed">{t("committed, with its number of commands", "已提交，数字为命令数")}</span>
+      <span class="committed">
+        {showsCounts
+          ? t("committed, with its number of commands", "已提交，数字为命令数")
+          : t("committed, with commands", "已提交，含有命令")}
+      </span>
       <span class="empty">{t("committed, without commands", "已提交，没有命令")}</span>
       <span class="open">{t("not decided yet", "尚未决定")}</span>
       {hasRiders && (
@@ -50,7 +56,14 @@ function riderTextOf({ names, rounds, slot, total }: ExplainSlotProps & { readon
   return rider.isOrdered ? sent + t(" These commands are final.", " 这些命令已最终确定。") : sent;
 }
 
-function textOf({ names, quorum, rounds, slot, total }: ExplainSlotProps & { readonly slot: ChosenSlot }): string {
+function textOf({
+  names,
+  quorum,
+  rounds,
+  slot,
+  total,
+  window = 1,
+}: ExplainSlotProps & { readonly slot: ChosenSlot }): string {
   const { author, round } = slot;
   const state = rounds.find((each) => each.round === round);
   const member = names[author]!;
@@ -86,6 +99,11 @@ function textOf({ names, quorum, rounds, slot, total }: ExplainSlotProps & { rea
         `${references}；法定多数为 ${quorum}。已提交。${commands}`,
       );
     case "indirect":
+      if (window > 1)
+        return t(
+          `${references}, fewer than a quorum. A later committed block has it in its history, so ${name} is committed too.${commands}`,
+          `${references}，少于法定多数。但它在之后已提交的区块的历史中，因此 ${name} 也已提交。${commands}`,
+        );
       return t(
         `${references}, fewer than a quorum. A later committed block shows enough of them, so ${name} is committed too.${commands}`,
         `${references}，少于法定多数。但之后已提交的区块包含足够的引用，因此 ${name} 也已提交。${commands}`,

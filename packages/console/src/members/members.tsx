@@ -132,11 +132,11 @@ function useMembers() {
   };
 }
 
-function summaryOf({ epoch, tolerance }: MembersReport): string {
+function summaryOf({ epoch, tolerance, window }: MembersReport): string {
   const { failuresLeft: left } = tolerance;
   const quorum = t(
-    `Epoch ${epoch}. A quorum is ${quorumText(tolerance)}.`,
-    `纪元 ${epoch}。法定多数为 ${quorumText(tolerance)}。`,
+    `Epoch ${epoch}${window > 1 ? `, with a window of ${window} rounds` : ""}. A quorum is ${quorumText(tolerance)}.`,
+    `纪元 ${epoch}${window > 1 ? `，窗口为 ${window} 轮` : ""}。法定多数为 ${quorumText(tolerance)}。`,
   );
   if (left < 0) return `${quorum} ${t("There is no quorum now.", "当前没有法定多数。")}`;
   if (left === 0) return `${quorum} ${t("No member may fail now.", "当前不能再有成员故障。")}`;

@@ -41,6 +41,10 @@ export function inChinese({ amount = 0, kind, members = [], wait }: Diagnostic, 
       `${names} 的区块曾经迟到，因此提交不再等待它们`,
       `如果 ${names} 之前停止过，则无需处理；否则请检查它的磁盘、负载和网络`,
     ],
+    "other-window": [
+      `按 ${self} 测得的往返时间，窗口宜为 ${amount} 轮，而现在是 ${status.cluster.window} 轮`,
+      `请阅读 docs/regions.md，然后以管理员身份运行 quorate call MEMBER.WINDOW ${amount}`,
+    ],
     "clock-offset": [
       `${names} 的时钟比 ${self} ${amount > 0 ? "快" : "慢"} ${Math.abs(amount)} 毫秒`,
       "用 NTP 或 chrony 同步所有成员的时钟",

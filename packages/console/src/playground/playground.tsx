@@ -1,6 +1,7 @@
 // The playground: a whole cluster in the page. The URL holds the settings and all actions, so a link shows the same run.
 import { computed, signal } from "@preact/signals";
 import { createCommittee } from "@quorate/core";
+import { stretchOf } from "@quorate/engine";
 import { useEffect, useMemo } from "preact/hooks";
 import { BlockGraph, type ChosenSlot } from "../drawing/block-graph.tsx";
 import { ExplainSlot } from "../drawing/explain-slot.tsx";
@@ -71,11 +72,18 @@ export default function Playground() {
           <h2>{t("Agreement", "达成一致")}</h2>
           <BlockGraph
             names={names}
-            rounds={() => current().graph(SHOWN_ROUNDS)}
+            rounds={() => graphOf(current())}
+            window={epoch.window}
             chosen={slot.value}
             onChoose={(chosen) => (slot.value = chosen)}
           />
-          <SlotText player={player} names={names} quorum={thresholds.quorum} total={thresholds.total} />
+          <SlotText
+            player={player}
+            names={names}
+            quorum={thresholds.quorum}
+            total={thresholds.total}
+            window={epoch.window}
+          />
           <h2>{t("How long clients wait", "客户端等待时间")}</h2>
           <Latencies height={130} simulation={current} spanMs={SPAN_MS} marks={marks} />
         </section>
@@ -85,16 +93,19 @@ export default function Playground() {
   );
 }
 
+const graphOf = (run: Run) => run.graph(stretchOf(run.cluster.epoch) * SHOWN_ROUNDS);
+
 interface SlotTextProps {
   readonly player: Player<Run>;
   readonly names: readonly string[];
   readonly quorum: number;
   readonly total: number;
+  readonly window: number;
 }
 
 function SlotText({ player, ...facts }: SlotTextProps) {
   if (slot.value !== undefined) player.time.value;
-  const rounds = slot.value === undefined ? [] : player.simulation.value.graph(SHOWN_ROUNDS);
+  const rounds = slot.value === undefined ? [] : graphOf(player.simulation.value);
   return <ExplainSlot slot={slot.value} rounds={rounds} {...facts} />;
 }
 

@@ -1,11 +1,12 @@
 import { useSignal } from "@preact/signals";
+import { WINDOW_MAX } from "@quorate/core";
 import { t } from "../preferences.ts";
 import { MEMBERS_SHOWN_MAX } from "../simulation/link.ts";
 import type { Conductor } from "./playground.tsx";
 
 /** The form with the settings of the simulated cluster, its network and its clients. A change starts the run again. */
 export function Settings({ conductor: { change, player } }: { readonly conductor: Conductor }) {
-  const { clients, delayMs, fault, seed, stakes } = player.simulation.value.settings;
+  const { clients, delayMs, fault, seed, stakes, window = 1 } = player.simulation.value.settings;
   const hasStakes = stakes.some((stake) => stake > 1);
   const problem = useSignal("");
   const attempt = (settings: Parameters<Conductor["change"]>[0]) => {
@@ -14,7 +15,7 @@ export function Settings({ conductor: { change, player } }: { readonly conductor
       change(settings);
     } catch (error) {
       problem.value = (error as Error).message;
-      change({ stakes, fault });
+      change({ stakes, fault, window });
     }
   };
   const most = (all: readonly number[]) => Math.floor((all.reduce((sum, stake) => sum + stake, 0) - 1) / 2);
@@ -43,6 +44,13 @@ export function Settings({ conductor: { change, player } }: { readonly conductor
           min={1}
           max={300}
           onChange={(value) => attempt({ delayMs: value })}
+        />
+        <NumberField
+          label={t("Window, rounds", "窗口（轮）")}
+          value={window}
+          min={1}
+          max={WINDOW_MAX}
+          onChange={(value) => attempt({ window: value })}
         />
         <NumberField
           label={t("Clients", "客户端")}

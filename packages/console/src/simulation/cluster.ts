@@ -8,6 +8,8 @@ export interface ClusterOptions {
   readonly seed: number;
   readonly stakes: readonly number[];
   readonly fault: FaultBounds;
+  /** The number of open rounds. Default: 1. */
+  readonly window?: number;
   /** Time of a message from one member to another. */
   readonly delayMs: number;
   /** The number of additional replicas that can join later. Default: none. */
@@ -30,12 +32,12 @@ export class SimulatedCluster {
   /** The log, as far as any replica has applied it. */
   readonly commits: AppliedCommit[] = [];
 
-  constructor({ delayMs, fault, seed, spares = 0, stakes }: ClusterOptions) {
+  constructor({ delayMs, fault, seed, spares = 0, stakes, window }: ClusterOptions) {
     const members = stakes.map((stake, at) => ({ name: memberName(at), stake, publicKey: new Uint8Array() }));
     this.world = new World({
       seed,
       spares,
-      committee: createCommittee({ members, fault }),
+      committee: createCommittee({ members, fault, window }),
       // Members that were down get their slots back sooner than in production, so that the user can watch it happen.
       rules: { slotRegain: 16 },
       delays: { kind: "even", from: delayMs, to: delayMs * (1 + JITTER) },

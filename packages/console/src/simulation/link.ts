@@ -1,5 +1,5 @@
 // A run as parameters of a URL, and back.
-import { defaultCrash } from "@quorate/core";
+import { defaultCrash, WINDOW_MAX, WINDOW_MEMBERS_MAX } from "@quorate/core";
 import { ACTIONS, type Action, type RunSettings } from "./run.ts";
 
 export const MEMBERS_SHOWN_MAX = 20;
@@ -18,12 +18,13 @@ const STANDARD: RunSettings = {
 };
 
 export function printRun(settings: RunSettings, actions: readonly Action[]): Record<string, string> {
-  const { clients, delayMs, fault, seed, stakes } = settings;
+  const { clients, delayMs, fault, seed, stakes, window = 1 } = settings;
   return {
     seed: String(seed),
     stakes: stakes.join("-"),
     crash: String(fault.crash),
     delay: String(delayMs),
+    ...(window > 1 && { window: String(window) }),
     clients: String(clients),
     do: actions
       .map(({ at, kind, member, text }) => [at, kind, member, ...(text === undefined ? [] : [text])].join("."))
@@ -50,6 +51,7 @@ export function parseRun(query: URLSearchParams): {
   const stakes = isValid ? listed : STANDARD.stakes;
   const total = stakes.reduce((sum, stake) => sum + stake, 0);
   const most = defaultCrash(total, 0);
+  const window = number("window", 1, 1, stakes.length > WINDOW_MEMBERS_MAX ? 1 : WINDOW_MAX);
   const settings = {
     seed: number("seed", STANDARD.seed, 0, 999_999),
     stakes,
@@ -57,6 +59,7 @@ export function parseRun(query: URLSearchParams): {
     delayMs: number("delay", STANDARD.delayMs, 1, 300),
     clients: number("clients", STANDARD.clients, 0, 20),
     spares: SPARES,
+    ...(window > 1 && { window }),
   };
   const parts = (query.get("do") ?? "").split("~");
   const replicas = stakes.length + Math.min(SPARES, parts.filter((part) => part.includes(".add.")).length);

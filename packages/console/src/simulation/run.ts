@@ -1,5 +1,5 @@
 // A run of the playground: settings, and what the user did when. The same run always ends in the same state.
-import { createCommittee } from "@quorate/core";
+import { createCommittee, WINDOW_MEMBERS_MAX } from "@quorate/core";
 import { BLOCK_KIND, Block, type GraphRound } from "@quorate/engine";
 import { printReply } from "@quorate/machine";
 import { Operator } from "@quorate/sim/world";
@@ -125,10 +125,11 @@ export class Run implements Simulation {
 
   /**
    * The member number that a new member would get if the action `add` ran now. Undefined if another change of the members is in
-   * progress, or if the simulation has no unused replica left.
+   * progress, if the window allows no further member, or if the simulation has no unused replica left.
    */
   get nextNumber(): number | undefined {
-    const { nextNumber } = this.#operator.roster;
+    const { members, nextNumber, window } = this.#operator.roster;
+    if (window > 1 && members.length >= WINDOW_MEMBERS_MAX) return undefined;
     return this.#operator.isBusy || nextNumber >= this.cluster.world.replicas.length ? undefined : nextNumber;
   }
 
