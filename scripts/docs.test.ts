@@ -84,6 +84,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/reference/histories.md": ["packages/sim/src/cli/main.all.test.ts"],
   "docs/reference/redis.md": [REDIS_PAGES, GUIDES],
   "docs/reference/stake.md": ["packages/node/test/cli/stake-page.all.test.ts"],
+  "docs/regions.md": ["packages/node/test/cli/regions.all.test.ts"],
   "docs/repair.md": [GUIDES, "packages/node/test/archive/mistake.all.test.ts"],
   "docs/retries.md": [REDIS_PAGES],
   "docs/s3.md": ["packages/node/test/deploy/s3.all.test.ts"],

@@ -91,7 +91,6 @@ export { randomIncidentScenario } from "./scenario/random-incidents.ts";
 export { randomMemberScenario } from "./scenario/random-members.ts";
 export { randomOutageScenario } from "./scenario/random-outages.ts";
 export { randomRiderScenario } from "./scenario/random-riders.ts";
-export { randomWindowScenario } from "./scenario/random-windows.ts";
 export {
   type RandomOptions,
   randomMachineScenario,
@@ -101,6 +100,7 @@ export {
   randomWriterScenario,
 } from "./scenario/random-scenario.ts";
 export { randomTransferScenario } from "./scenario/random-transfers.ts";
+export { randomWindowScenario } from "./scenario/random-windows.ts";
 export { findScenario, RANDOM, RANDOM_SCENARIOS, SCENARIOS } from "./scenario/registry.ts";
 export {
   committeeOf,

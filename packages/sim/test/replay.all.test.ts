@@ -77,7 +77,10 @@ it.each([
   ["with a window", 3, 0, 3],
   ["in Byzantine mode", 4, 1, 1],
 ])("a replay %s has each write once that the replica has acknowledged", (_, members, byzantine, window) => {
-  const runs = Array.from({ length: SEEDS }, (_, seed) => ({ seed, ...crashAndReplay(seed, members, byzantine, window) }));
+  const runs = Array.from({ length: SEEDS }, (_, seed) => ({
+    seed,
+    ...crashAndReplay(seed, members, byzantine, window),
+  }));
   for (const { acknowledged, differs, hasUnread, list, seed } of runs) {
     const [missing, twice] = [acknowledged.filter((one) => !list.includes(one)), list.length - new Set(list).size];
     expect({ seed, missing, twice, differs, hasUnread }).toEqual({

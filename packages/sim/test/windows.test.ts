@@ -8,10 +8,13 @@ import { findScenario } from "../src/scenario/registry.ts";
 import { defineScenario, equalStakes } from "../src/scenario/scenario.ts";
 import { DEFAULT_WORKLOAD } from "../src/workload/workload.ts";
 
-it.each([...Array(scaled({ small: 1, all: 8, long: 300 })).keys()])("seed %i of the campaign `windows` holds", (seed) => {
-  const { reasons, verdict } = runScenario(findScenario("windows", seed, { rounds: 100 })!, { seed });
-  expect({ verdict, reasons }).toEqual({ verdict: "held", reasons: [] });
-});
+it.each([...Array(scaled({ small: 1, all: 8, long: 300 })).keys()])(
+  "seed %i of the campaign `windows` holds",
+  (seed) => {
+    const { reasons, verdict } = runScenario(findScenario("windows", seed, { rounds: 100 })!, { seed });
+    expect({ verdict, reasons }).toEqual({ verdict: "held", reasons: [] });
+  },
+);
 
 it("writes in five regions take less time with a window than through the best leader", () => {
   const regions: readonly RegionName[] = ["virginia", "washington", "dublin", "tokyo", "saopaulo"];

@@ -175,7 +175,8 @@ export class Operator {
     try {
       const task = request.verb === "window" ? windowTask(request.rounds, roster) : this.#taskOf(request, roster);
       if (task === undefined || !this.#isTolerated(task.after)) return;
-      const what = request.verb === "window" ? `set the window to ${request.rounds}` : `${request.change} ${request.member}`;
+      const what =
+        request.verb === "window" ? `set the window to ${request.rounds}` : `${request.change} ${request.member}`;
       this.#world.trace.line("!", () => `the operator begins to ${what}`);
       this.#open = [...this.committees, task.after];
       this.#task = task;
@@ -239,7 +240,8 @@ export class Operator {
           after: applyChange({ ...roster, window: 1 }, { kind: "fault", fault: { crash, byzantine } }),
           isDone: ({ fault }) => fault.byzantine === byzantine,
           // Byzantine mode has no window.
-          next: ({ window }) => (window > 1 ? ["MEMBER.WINDOW", 1] : ["MEMBER.FAULTS", crash, byzantine, "FORCE", ...named]),
+          next: ({ window }) =>
+            window > 1 ? ["MEMBER.WINDOW", 1] : ["MEMBER.FAULTS", crash, byzantine, "FORCE", ...named],
         };
       }
       case "rotate": {

@@ -15,7 +15,13 @@ import { randomUpgradeScenario } from "./upgrade.ts";
 /** The small windows are always full, and so come closest to the distances in the rules. */
 const WINDOWS = [2, 2, 3, 4, 8, 16];
 /** The kinds whose checks allow a change of the epoch at any time, and then the others. */
-const CHANGING = [randomScenario, randomWriterScenario, randomMachineScenario, randomMemberScenario, randomIncidentScenario];
+const CHANGING = [
+  randomScenario,
+  randomWriterScenario,
+  randomMachineScenario,
+  randomMemberScenario,
+  randomIncidentScenario,
+];
 const KINDS = [
   ...CHANGING,
   randomMemberScenario,

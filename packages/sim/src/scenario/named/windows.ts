@@ -59,7 +59,8 @@ const idle = defineScenario({
 
 const lateMember = defineScenario({
   name: "window-late-member",
-  about: "a member whose blocks are always late, but within the window, loses its slots, and regains them when it is punctual",
+  about:
+    "a member whose blocks are always late, but within the window, loses its slots, and regains them when it is punctual",
   ...FIVE_REGIONS,
   workload: NO_CLIENTS,
   faults: [{ at: 0, fault: { verb: "slow", member: 0, factor: 1, iterationMs: 0, syncMs: 60, forMs: 4000 } }],
