@@ -80,18 +80,17 @@ export class BusyRounds {
     return round < slotRound && this.#arrivesAt(round, author, owner) <= this.#madeAt(slotRound, owner);
   }
 
-  /** Returns the time at which the member can decide a slot: by the votes of a quorum, or else together with a later anchor. */
+  /** Returns the time at which the member can decide a slot: by the votes of a quorum, or together with a later anchor. */
   #decidedAt(round: Round, owner: number, member: number, anchors: number): number {
     const direct = this.#byQuorum((voter) => {
       const vote = this.#voteRound(round, owner, voter);
       return vote === NEVER ? NEVER : this.#arrivesAt(vote, voter, member);
     });
-    if (direct !== NEVER) return direct;
     const anchorRound = round + 2 * this.#committee.window;
     const anchor = this.#orderOf(anchorRound)[0]!;
-    return anchors === 0
-      ? this.#arrivesAt(anchorRound, anchor, member)
-      : this.#decidedAt(anchorRound, anchor, member, anchors - 1);
+    const arrival = this.#arrivesAt(anchorRound, anchor, member);
+    if (direct <= arrival || anchors === 0) return Math.min(direct, arrival);
+    return Math.min(direct, this.#decidedAt(anchorRound, anchor, member, anchors - 1));
   }
 
   /** Returns the round of the block with which the voter votes for the author's block. */
@@ -104,19 +103,24 @@ export class BusyRounds {
     return NEVER;
   }
 
+  /** Returns after how many rounds a quorum has voted for a block. Votes that arrive after the anchor that counts them are left out. */
+  #ageOf(round: Round, author: number): Round {
+    const countedAt = this.#madeAt(round + 2 * this.#committee.window + 1, author);
+    const voted = this.#byQuorum((voter) => {
+      const vote = this.#voteRound(round, author, voter);
+      return vote !== NEVER && this.#arrivesAt(vote, voter, author) <= countedAt ? vote : NEVER;
+    });
+    return Math.max(1, voted - round);
+  }
+
   /** Returns the members whose blocks are in time in most rounds, and further ones if these have too little stake. */
   #findOwners(): readonly number[] {
     const { stakes, thresholds, window } = this.#committee;
     const credits = stakes.map(() => 0);
     for (let round = FIRST_ROUND; round < FIRST_ROUND + roundsFor(stakes.length); round++) {
-      const ages = stakes.map((_, author) => this.#byQuorum((voter) => this.#voteRound(round, author, voter)) - round);
-      const ageMax = Math.min(
-        window,
-        Math.max(
-          1,
-          this.#byQuorum((author) => ages[author]!),
-        ) + Math.ceil(window / 4),
-      );
+      const ages = stakes.map((_, author) => this.#ageOf(round, author));
+      const usual = this.#byQuorum((author) => ages[author]!);
+      const ageMax = Math.min(window, usual + Math.ceil(window / 4));
       for (const [author, age] of ages.entries()) credits[author]! += age <= ageMax ? 1 : -1;
     }
     // Of equally late members, the most central one is taken, so that the result does not depend on their order.
