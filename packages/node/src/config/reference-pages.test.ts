@@ -84,6 +84,7 @@ describe("docs/reference/metrics.md", () => {
         isUpgrading: false,
         isImporting: false,
         isOpenDespiteUsers: false,
+        areMembersSelected: false,
         lastFlush: undefined,
       }),
       transport,
