@@ -46,6 +46,9 @@ type CommitListener = Parameters<ObservedState["onCommit"]>[0];
 /** The limit for the commands that wait to be submitted. It is small, so that simulated runs reach it. */
 const WAITING_BYTES_MAX = 32 * 1024;
 
+/** The name of the connection that all forwarded commands share. No session has this id. */
+const FORWARDED = "forwarded";
+
 /** A connection of a client, with the numbers of its last submitted and its last applied command. */
 interface Origin {
   submitted: number;
@@ -78,21 +81,30 @@ export class Server implements ObservedState {
 
   /** Submits an encoded command that is not a blocking one. */
   submit(bytes: Uint8Array, ticket: CommandTicket): void {
-    const words = this.#enqueue(bytes, ticket);
+    this.#submitted(this.#enqueue(bytes, ticket));
+  }
+
+  /** Submits a command that an observer has forwarded. As in a real replica, all such commands keep their order. */
+  submitForwarded(bytes: Uint8Array, ticket: CommandTicket): void {
+    this.#submitted(this.#enqueue(bytes, ticket, FORWARDED));
+  }
+
+  #submitted(words: Words | undefined): void {
     if (words === undefined || this.#listeners.size === 0) return;
     const command = this.#options.machine.commands.get(byteString(words[0]!).toLowerCase());
     if (command !== undefined) this.#waiters.popAfter(command, words, 0);
   }
 
   /** Submits a command behind those of its connection, and checks that they are applied in this order. Returns its words. */
-  #enqueue(bytes: Uint8Array, ticket: CommandTicket): Words | undefined {
+  #enqueue(bytes: Uint8Array, ticket: CommandTicket, connection?: string): Words | undefined {
     const command = decodeCommand(bytes);
     if (isRejection(command)) {
       this.#options.submit(bytes, ticket);
       return undefined;
     }
-    const origin = this.#origins.get(command.session?.id) ?? { submitted: 0, applied: 0 };
-    this.#origins.set(command.session?.id, origin);
+    const name = connection ?? command.session?.id;
+    const origin = this.#origins.get(name) ?? { submitted: 0, applied: 0 };
+    this.#origins.set(name, origin);
     const number = ++origin.submitted;
     // A replica's report of its build has no connection. It never rides, and is never postponed, so it can overtake commands.
     const isReport = byteString(command.words[0]!) === "LEVEL.SUPPORT";
