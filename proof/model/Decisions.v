@@ -1,5 +1,5 @@
 (* How a replica with the view V decides the slot of the author a in round r: order/decider.ts. The three tests
-   of `window =? 1` select between order/voting.ts and window/window.ts. *)
+   of `window =? 1` select between window/voting.ts and window/window.ts. *)
 From Quorate Require Export model.Graph.
 
 (* `Decision` of dag/dag.ts. *)

@@ -13,8 +13,7 @@
 // (`continuesChain`), and has B by induction on the round.
 import type { Committee } from "@quorate/core";
 import type { Rules } from "../options.ts";
-import { ONE_ROUND, type Voting } from "../order/voting.ts";
-import { WindowPacemaker } from "./pacemaker.ts";
+import { ONE_ROUND, type Voting } from "./voting.ts";
 
 const WINDOW: Voting = {
   isWithinRound: false,
@@ -46,8 +45,6 @@ const WINDOW: Voting = {
     }
     return false;
   },
-
-  createPacemaker: (committee, self, dag, { roundMs }) => new WindowPacemaker(committee, self, dag, roundMs),
 };
 
 export const votingOf = ({ window }: Committee): Voting => (window === 1 ? ONE_ROUND : WINDOW);

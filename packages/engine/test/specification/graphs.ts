@@ -23,7 +23,7 @@ import { riderOf } from "../../src/dag/riders.ts";
 import { DEFAULT_RULES, type Rules } from "../../src/options.ts";
 import type { EngineCommit } from "../../src/order/commit.ts";
 import { Committer } from "../../src/order/committer.ts";
-import { rulesOfEpoch } from "../../src/window/window.ts";
+import { rulesOfEpoch, stretchOf, votingOf } from "../../src/window/window.ts";
 import { randomDag } from "../random-dag.ts";
 import { randomWindowDag } from "../random-window-dag.ts";
 import { FIRST_TIME, Signers, signAs } from "./signers.ts";
@@ -252,6 +252,8 @@ function commitsOf(
   const dag = new Dag(committee);
   const committer = new Committer(committee, rules, dag, end && { ...end, index: end.next.start });
   const blockManager = new BlockManager(committee, dag, {
+    isWithinRound: votingOf(committee).isWithinRound,
+    stretch: stretchOf(committee),
     horizon: () => 0,
     accepted: (block) => committer.accepted(block),
   });

@@ -6,7 +6,7 @@
 // slot then costs one message delay, as in Clock-RSM (Du and others, DSN 2014), but without a wall clock.
 import type { AuthorIndex, Committee, Millis, Round } from "@quorate/core";
 import type { Dag } from "../dag/dag.ts";
-import { Pacemaker, type PacemakerInputs } from "../propose/pacemaker.ts";
+import { Pacemaker, type PacemakerInputs } from "./pacemaker.ts";
 
 /**
  * The rounds continue for this long after the last commands, so that the next command finds all members in step. A lone writer whose

@@ -1,17 +1,14 @@
 // The rules of docs/safety.md that differ between an epoch with one open round and an epoch with a window of several. All other rules
-// take the window as a number. This file has the rules for one open round, and `window/window.ts` has the others.
+// take the window as a number. This file has the rules for one open round, and `window.ts` has the others.
 import type { AuthorIndex, Committee, Round, Thresholds } from "@quorate/core";
 import type { Block } from "../dag/block.ts";
 import type { Dag, RoundState } from "../dag/dag.ts";
 import { hasMember } from "../dag/mask.ts";
-import type { Tuning } from "../options.ts";
-import { Pacemaker } from "../propose/pacemaker.ts";
-import type { Committer } from "./committer.ts";
 
 /** The parts of a replica that decide whether a read may pass. */
 export interface Reader {
   readonly committee: Committee;
-  readonly committer: Committer;
+  readonly committer: { readonly horizon: Round; readonly undecidedRound: Round };
   readonly dag: Dag;
   readonly self: AuthorIndex;
 }
@@ -28,7 +25,6 @@ export interface Voting {
    * round of this member's newest block when the barrier began.
    */
   passesRead(reader: Reader, ownRound: Round): boolean;
-  createPacemaker(committee: Committee, self: AuthorIndex, dag: Dag, tuning: Tuning): Pacemaker;
 }
 
 /**
@@ -66,8 +62,6 @@ export const ONE_ROUND: Voting = {
 
   /** A barrier takes one round trip, and an own block would take longer. */
   passesRead: () => false,
-
-  createPacemaker: (committee, self, dag) => new Pacemaker(committee, self, dag),
 };
 
 /**
