@@ -353,7 +353,8 @@ export class Signer {
    * that signed block.
    */
   mayFollow(last: Round, block: Block): boolean {
-    return continuesChain(last, block, this.#core.committee);
+    // Byzantine mode has no window.
+    return continuesChain(last, block, { window: 1 });
   }
 
   /**
