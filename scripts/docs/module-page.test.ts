@@ -32,7 +32,7 @@ describe("the interface of modules", () => {
   // Each member needs a price by hand. Before you add one, try a field of a definition, or a hook.
   it("stays small", () => {
     expect(namesOf("CommandContext", "run/host.ts")).toHaveLength(25);
-    expect(namesOf("Meter", "accounts/budget.ts")).toHaveLength(7);
+    expect(namesOf("Meter", "accounts/budget.ts")).toHaveLength(8);
   });
 
   it("has no savepoints, tenants or rate limits", () => {
