@@ -7,6 +7,7 @@ import { type Client, createClient } from "./client.ts";
 import { discoverFaults } from "./request/discover-faults.ts";
 import { followMembers } from "./request/follow-members.ts";
 import { Http } from "./request/http.ts";
+import { findNearReplicas } from "./request/near-replicas.ts";
 import { QuorumSender } from "./request/quorum-sender.ts";
 import { Replicas } from "./request/replicas.ts";
 import type { RequestSender } from "./request/request-sender.ts";
@@ -60,6 +61,9 @@ export function connect(urls: string | readonly string[], options: ConnectOption
   const closed = new AbortController();
   let changed = new AbortController();
   let faults = byzantine === "auto" ? undefined : byzantine;
+  const findNear = findNearReplicas(http, closed.signal);
+  // A Byzantine replica could attract the client with quick answers, and then delay its commands again and again.
+  http.onAnswer = (replica) => faults === 0 && findNear(replica);
   const createSender = (): RequestSender => {
     assertEnoughUrls(http.replicas.all.length, faults!);
     if (faults === 0) return new SingleReplicaSender(http, { sessionMs, log });

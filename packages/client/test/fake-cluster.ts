@@ -187,6 +187,7 @@ export class FakeReplica {
       return;
     }
     if (this.hangs) return;
+    if (request.url === "/readyz") return void response.writeHead(this.isolated ? 503 : 200).end();
     if (this.dropsRequest(request.url!)) return void request.socket.destroy();
     const url = new URL(request.url!, this.url);
     const body: unknown = chunks.length === 0 ? undefined : JSON.parse(Buffer.concat(chunks).toString());

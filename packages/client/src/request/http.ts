@@ -26,6 +26,11 @@ export interface HttpOptions {
   readonly attemptMs: number;
 }
 
+interface JsonResponse {
+  readonly status: number;
+  readonly body: unknown;
+}
+
 /** The error codes of failed connection attempts. */
 const CONNECTION_ERRORS = new Set([
   "ECONNREFUSED",
@@ -41,6 +46,8 @@ export class Http {
   readonly attemptMs: number;
   /** Called with the epoch of each replica that responds. */
   onEpoch: ((epoch: number) => void) | undefined;
+  /** Called after each answer to a request. */
+  onAnswer: ((replica: Replica) => void) | undefined;
   readonly #options: HttpOptions;
 
   constructor(replicas: Replicas, options: HttpOptions) {
@@ -70,7 +77,11 @@ export class Http {
     try {
       const { status, body } = await orAborted(this.#fetchJson(replica, request, stop.signal), stop.signal);
       if (body === undefined) return fail("lost", `HTTP ${status} without a JSON body`);
-      if (status < 500 && !isRefusal(body)) this.replicas.recordAnswer(replica);
+      if (status < 500 && !isRefusal(body)) {
+        replica.tripMs = Math.min(replica.tripMs, monotonic() - sentAt);
+        this.replicas.recordAnswer(replica);
+        this.onAnswer?.(replica);
+      }
       return { kind: "response", status, body };
     } catch (error) {
       if (deadline.isAborted) return { kind: "lost", reason: "aborted by the caller" };
@@ -89,11 +100,20 @@ export class Http {
    * replica gets the next command.
    */
   async probe(replica: Replica, path: string, closed: AbortSignal): Promise<unknown> {
+    return (await this.#get(replica, path, closed))?.body;
+  }
+
+  /** Asks a replica whether it is ready. The replica answers without the other members, so this takes one round trip. */
+  async isReady(replica: Replica, closed: AbortSignal): Promise<boolean> {
+    return (await this.#get(replica, "/readyz", closed))?.status === 200;
+  }
+
+  async #get(replica: Replica, path: string, closed: AbortSignal): Promise<JsonResponse | undefined> {
     const stop = new AbortController();
     void sleep(this.attemptMs, AbortSignal.any([closed, stop.signal])).then(() => stop.abort());
     const response = await this.#fetchJson(replica, { method: "GET", path }, stop.signal).catch(() => undefined);
     stop.abort();
-    return response?.body;
+    return response;
   }
 
   /** Sends a request, and returns the response as soon as its headers arrive. Errors of `fetch` pass through. */
@@ -116,11 +136,7 @@ export class Http {
     return fetch(replica.url + path, init);
   }
 
-  async #fetchJson(
-    replica: Replica,
-    request: HttpRequest,
-    signal: AbortSignal,
-  ): Promise<{ readonly status: number; readonly body: unknown }> {
+  async #fetchJson(replica: Replica, request: HttpRequest, signal: AbortSignal): Promise<JsonResponse> {
     const response = await this.open(replica, request, signal);
     const epoch = response.headers.get("quorate-epoch");
     if (epoch !== null) this.onEpoch?.(Number(epoch));

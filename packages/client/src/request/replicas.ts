@@ -1,4 +1,4 @@
-// Selects the replica for the next request: the one that answered last, because its connection is open. A replica that
+// Selects the replica for the next request: among the near ones, the one that answered last, because its connection is open. A replica that
 // failed is avoided for a time that doubles with each failure and is randomized, so that clients do not return together.
 import { type Deadline, monotonic, sleep } from "../base/clock.ts";
 import type { Log } from "../base/log.ts";
@@ -12,10 +12,18 @@ export interface Replica {
    * use it earlier if all replicas have failed.
    */
   avoidedUntil: number;
+  /** Whether the replica has not failed, or has answered or has said that it is ready since. */
+  isHealthy: boolean;
+  /** The shortest time in which the replica has answered. It only falls, so a changing load does not move the client. */
+  tripMs: number;
+  /** Whether `tripMs` shows the distance of the replica. Otherwise it may include the time of a commit. */
+  isMeasured: boolean;
   /** The number of this client's watches that the replica serves. */
   watches: number;
 }
 
+/** A replica is distant if its round trip is longer than the shortest by more than this. The zones of one region differ by less. */
+export const NEAR_MS = 5;
 const AVOID_MS_MIN = 50;
 const AVOID_MS_MAX = 5_000;
 
@@ -28,7 +36,16 @@ function pauseMs(failures: number): number {
 }
 
 export function newReplica(url: string): Replica {
-  return { url, failures: 0, failedAt: 0, avoidedUntil: 0, watches: 0 };
+  return {
+    url,
+    failures: 0,
+    failedAt: 0,
+    avoidedUntil: 0,
+    isHealthy: true,
+    tripMs: Infinity,
+    isMeasured: false,
+    watches: 0,
+  };
 }
 
 export class Replicas {
@@ -90,17 +107,24 @@ export class Replicas {
     replica.watches--;
   }
 
-  /** Returns the replicas that are not in backoff after a failure. The replica that answered last comes first. */
+  /** Returns the replicas that are not in backoff after a failure. The near ones come first, and then the one that answered last. */
   ready(): Replica[] {
     const now = monotonic();
-    return this.all
-      .filter(({ avoidedUntil }) => avoidedUntil <= now)
-      .sort((a, b) => Number(b === this.#preferred) - Number(a === this.#preferred) || a.failures - b.failures);
+    const ready = this.all.filter(({ avoidedUntil }) => avoidedUntil <= now);
+    const shortestMs = Math.min(...ready.map(({ isHealthy, tripMs }) => (isHealthy ? tripMs : Infinity)));
+    const rank = (replica: Replica): number => {
+      const isDistant = replica.isMeasured && replica.tripMs > shortestMs + NEAR_MS;
+      const isNear = replica.isHealthy && replica.tripMs <= shortestMs + NEAR_MS;
+      if (replica === this.#preferred) return isDistant ? 2 : 0;
+      return isNear ? 1 : 3;
+    };
+    return ready.sort((a, b) => rank(a) - rank(b) || a.failures - b.failures);
   }
 
   recordAnswer(replica: Replica): void {
     replica.failures = 0;
     replica.avoidedUntil = 0;
+    replica.isHealthy = true;
     this.#preferred = replica;
   }
 
@@ -108,6 +132,7 @@ export class Replicas {
     // Concurrent requests that fail together count as one failure.
     if (sentAt < replica.failedAt) return;
     if (replica.failures++ === 0) this.onFirstFailure?.();
+    replica.isHealthy = false;
     replica.failedAt = monotonic();
     const avoidMs = pauseMs(replica.failures);
     replica.avoidedUntil = replica.failedAt + avoidMs;

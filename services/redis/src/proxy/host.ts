@@ -13,6 +13,8 @@ export interface ProxyTask {
 export interface ProxyCounts {
   replies: number;
   switches: number;
+  /** The number of links that the proxy has replaced with one to a nearer replica. */
+  moves: number;
   /** The number of requests that the proxy has answered with an error of its own. */
   givenUp: number;
   /** The number of subscribers that the proxy has closed, because no replica could continue their messages. */

@@ -12,6 +12,11 @@ export interface ProxyLimits {
   readonly waitMs: number;
   /** The time that a failed replica has to answer again, before a read is blamed for the failure. */
   readonly blameMs: number;
+  /**
+   * The time for which a nearer replica must have been ready before clients move to it. A client waits that long after its first move
+   * too, and twice as long after each further one.
+   */
+  readonly settleMs: number;
   /** The longest pause between two links of one client. */
   readonly backoffMs: number;
   /** The time without a write after which a client ends its session. */
@@ -29,6 +34,7 @@ export const DEFAULT_PROXY_LIMITS: ProxyLimits = {
   patienceMs: 15_000,
   waitMs: 30_000,
   blameMs: 2000,
+  settleMs: 5000,
   backoffMs: 1000,
   sessionIdleMs: 10_000,
   drainMs: 5000,

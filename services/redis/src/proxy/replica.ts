@@ -14,6 +14,11 @@ const statusSchema: z.ZodType<Status> = z.tuple([
   z.string(),
 ]);
 
+/** A replica is distant if its round trip is longer than the shortest by more than this. The zones of one region differ by less. */
+const NEAR_MS = 5;
+/** The number of round trips after which their minimum shows the distance, and no longer the load. */
+const SAMPLES_MIN = 5;
+
 export interface ReplicaHost {
   readonly limits: ProxyLimits;
   readonly tls: boolean;
@@ -41,6 +46,10 @@ export class Replica {
   wasHeard = false;
   /** The time since the replica was last ready. */
   unreadyMs = 0;
+  /** The time for which the replica has been ready, and has caught up. */
+  settledMs = 0;
+  /** The shortest round trip on the current connection. It only falls, so a changing load moves no client. */
+  tripMs: number = Number.POSITIVE_INFINITY;
   /** The time for which the replica has been silent or down. */
   failedMs = 0;
   links = 0;
@@ -55,6 +64,7 @@ export class Replica {
   #lagMs = 0;
   /** The logged reason for the state. */
   #why: string | undefined;
+  #samples = 0;
   #isClosed = false;
 
   constructor(address: Address, host: ReplicaHost) {
@@ -81,6 +91,11 @@ export class Replica {
     return this.state === "silent" ? this.#lagMs >= this.#host.limits.silenceMs : this.state !== "ready";
   }
 
+  /** Whether the replica is known to be distant, compared with a round trip of `shortestMs`. */
+  isBeyond(shortestMs: number): boolean {
+    return this.#samples >= SAMPLES_MIN && this.tripMs > shortestMs + NEAR_MS;
+  }
+
   /** Notes input on any connection. In a burst, the question about the status waits behind the work of the clients. */
   hear(): void {
     this.wasHeard = true;
@@ -92,6 +107,7 @@ export class Replica {
   check(isAnyHeard: boolean): void {
     const { checkMs, patienceMs, silenceMs } = this.#host.limits;
     this.unreadyMs = this.state === "ready" ? 0 : this.unreadyMs + checkMs;
+    this.settledMs = this.state === "ready" && this.hasCaughtUp ? this.settledMs + checkMs : 0;
     if (this.hasFailed) this.failedMs += checkMs;
     if (isAnyHeard && !this.wasHeard) this.#lagMs += checkMs;
     this.wasHeard = false;
@@ -128,11 +144,17 @@ export class Replica {
       const end = new AbortController();
       const address = { ...this.address, tls: this.#host.tls, user: "", password: "" };
       this.#connection = { client: RespClient.connect(address, end.signal), end };
+      // The name may now lead to another place.
+      this.tripMs = Number.POSITIVE_INFINITY;
+      this.#samples = 0;
     }
     const connection = this.#connection;
     try {
       const client = await connection.client;
+      const sentAt = performance.now();
       const reply = await client.run("PROXY", ...args);
+      this.tripMs = Math.min(this.tripMs, performance.now() - sentAt);
+      this.#samples++;
       this.ip = client.ip;
       return reply;
     } catch (error) {

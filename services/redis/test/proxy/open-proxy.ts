@@ -27,7 +27,7 @@ export class Wire {
   #late = "";
   #isBroken = false;
 
-  constructor(near: Socket, port: number, onLink: (wire: Wire) => void) {
+  constructor(near: Socket, port: number, onLink: (wire: Wire) => void, delayMs: number) {
     this.#near = near;
     const far = (this.#far = connect({ host: HOST, port, noDelay: true }));
     for (const socket of [near, far]) socket.setEncoding("latin1").on("error", () => {});
@@ -36,9 +36,10 @@ export class Wire {
       this.sent += text;
       this.#late += this.#pass("requests", text, far);
     });
-    far.on("data", (text: string) => this.#pass("replies", text, near));
+    const delayed = (action: () => unknown): unknown => (delayMs === 0 ? action() : setTimeout(action, delayMs));
+    far.on("data", (text: string) => delayed(() => this.#pass("replies", text, near)));
     near.on("close", () => this.#isBroken || this.holds !== undefined || far.destroy());
-    far.on("close", () => near.end());
+    far.on("close", () => delayed(() => near.end()));
   }
 
   /** Ends the proxy's side. The replica does not notice that. */
@@ -80,12 +81,12 @@ export interface Relay {
   revive(): void;
 }
 
-async function openRelay(target: number, onLink: (wire: Wire) => void): Promise<Relay> {
+async function openRelay(target: number, onLink: (wire: Wire) => void, delayMs = 0): Promise<Relay> {
   const wires: Wire[] = [];
   let isDead = false;
   // A dead relay keeps its port, so that no other test gets it.
   const server = createServer({ noDelay: true }, (socket) =>
-    isDead ? socket.destroy() : wires.push(new Wire(socket, relay.target, onLink)),
+    isDead ? socket.destroy() : wires.push(new Wire(socket, relay.target, onLink, delayMs)),
   );
   await once(server.listen(0, HOST), "listening");
   const kill = (): void => {
@@ -101,6 +102,8 @@ async function openRelay(target: number, onLink: (wire: Wire) => void): Promise<
 
 interface TestProxyOptions {
   readonly relays?: number;
+  /** The time for which each relay delays the replies. */
+  readonly delaysMs?: readonly number[];
   /** The host name of the relays. */
   readonly host?: string;
   readonly limits?: Partial<ProxyLimits>;
@@ -128,13 +131,15 @@ export async function openTestProxy(options: TestProxyOptions = {}): Promise<Tes
     links.push(wire);
     options.onLink?.(wire);
   };
-  const relays = await Promise.all(Array.from({ length: options.relays ?? 1 }, () => openRelay(server.port, onLink)));
+  const relays = await Promise.all(
+    Array.from({ length: options.relays ?? 1 }, (_, at) => openRelay(server.port, onLink, options.delaysMs?.[at])),
+  );
   const times = { silenceMs: NEVER, patienceMs: NEVER, waitMs: NEVER, blameMs: NEVER, sessionIdleMs: NEVER };
   const proxy = new RedisProxy({
     addresses: relays.map(({ port }) => ({ host: options.host ?? HOST, port })),
     tls: false,
     logger: options.logger ?? SILENT,
-    limits: { checkMs: 20, backoffMs: 1, drainMs: 0, ...times, ...options.limits },
+    limits: { checkMs: 20, backoffMs: 1, drainMs: 0, settleMs: NEVER, ...times, ...options.limits },
   });
   const port = await proxy.listen({ host: HOST, port: 0 });
   proxy.watch();

@@ -51,13 +51,15 @@ export class Twins {
   static async open(chance: Chance, alter: Alter): Promise<Twins> {
     const test = await openTestProxy({
       server: { solo: SOLO },
-      limits: { checkMs: CHECK_MS },
+      limits: { checkMs: CHECK_MS, settleMs: 0 },
       onLink(wire) {
         if (chance.once(2)) wire.left.requests = chance.between(1, 2000);
         // Some links must last for the longest reply.
         else wire.left.replies = chance.between(1, chance.once(8) ? 10_000 : 600);
       },
     });
+    // The clients also move, although there is only one replica.
+    test.proxy.cluster.nearerThan = (replica) => (replica.state === "ready" && chance.once(3) ? replica : undefined);
     const reference = await openTestServer({ makeAccess: createTestAccess, solo: SOLO });
     return new Twins(chance, test, reference, alter);
   }

@@ -1,0 +1,52 @@
+// The client prefers a near replica, and returns to it after a failure.
+import { setTimeout as sleep } from "node:timers/promises";
+import { waitUntil } from "@quorate/test-kit";
+import { afterEach, expect, it } from "vitest";
+import { connect } from "../src/index.ts";
+import { newReplica, Replicas } from "../src/request/replicas.ts";
+import { FakeCluster } from "./fake-cluster.ts";
+
+const FAR_MS = 80;
+
+let cluster: FakeCluster | undefined;
+afterEach(() => cluster?.stop());
+
+it("uses the near replica, sends it no command while it is not ready, and returns", async () => {
+  cluster = await FakeCluster.start(3);
+  const near = cluster.replicas[0]!;
+  const asked: string[] = [];
+  let last = "";
+  const client = connect(cluster.urls, {
+    async fetch(url, init) {
+      const { origin, pathname } = new URL(url as string);
+      if (origin === near.url) asked.push(pathname);
+      else await sleep(FAR_MS);
+      if (init?.method === "POST") last = origin;
+      return await fetch(url, init);
+    },
+  });
+  let count = 0;
+  const writeUntil = (isDone: () => boolean): Promise<void> =>
+    waitUntil(async () => (await client.incr("n")) === ++count && isDone());
+  await writeUntil(() => last === near.url);
+  near.isolated = true;
+  await writeUntil(() => last !== near.url);
+  asked.length = 0;
+  await writeUntil(() => asked.includes("/readyz"));
+  expect(asked.filter((path) => path !== "/readyz" && path !== "/v1/members")).toEqual([]);
+  near.isolated = false;
+  await writeUntil(() => last === near.url);
+  expect(await client.get("n")).toBe(String(count));
+  await client.close();
+});
+
+it.each([
+  [[4.5, 0.2, 0.3], "a"],
+  [[60, 30, 0.2], "c"],
+  [[60, Infinity, Infinity], "a"],
+])("with the round trips %j, the replica after the first one is %s", (trips, wanted) => {
+  const replicas = new Replicas([], () => {});
+  replicas.all = trips.map((tripMs, at) => ({ ...newReplica("abc"[at]!), tripMs, isMeasured: tripMs < Infinity }));
+  replicas.recordAnswer(replicas.all[0]!);
+  expect(replicas.ready()[0]!.url).toBe(wanted);
+});
