@@ -29,14 +29,25 @@ it("a replica does not serve after a barrier that has waited for its catch-up, b
   expect([confirmation.isServing, reads]).toEqual([true, []]);
 });
 
-it("a replica serves after a few barriers, however slow its cluster is", () => {
+it("a replica does not serve during a dozen barriers above a second, in whichever order they come", () => {
   fc.assert(
-    fc.property(fc.infiniteStream(fc.integer({ min: 0, max: 60_000 })), (durations) => {
+    fc.property(fc.array(fc.integer({ min: 1_000, max: 60_000 }), { maxLength: 12 }), (durations) => {
       const { confirmation, pass } = begin();
-      for (let count = 0; count < 21 && !confirmation.isServing; count++) pass(durations.next().value);
-      expect(confirmation.isServing).toBe(true);
+      for (const tookMs of durations) {
+        pass(tookMs);
+        expect(confirmation.isServing).toBe(false);
+      }
     }),
   );
+});
+
+it.each([
+  { slowestMs: 500, barriers: 9 },
+  { slowestMs: 60_000, barriers: 59 },
+])("a replica serves after $barriers barriers if each takes at most $slowestMs ms", ({ barriers, slowestMs }) => {
+  const { confirmation, pass } = begin();
+  for (let count = 0; count < barriers && !confirmation.isServing; count++) pass(slowestMs);
+  expect(confirmation.isServing).toBe(true);
 });
 
 it("a refused barrier is repeated until the replica stops", () => {

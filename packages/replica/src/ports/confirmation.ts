@@ -1,15 +1,18 @@
 // Finds out when a replica that has started really serves, by passing read barriers as a client's linearizable read does.
 //
 // One barrier is not enough. It may have begun before a long catch-up, and the cluster has committed more since then. So the
-// replica repeats the barrier while it is slow and still becomes quicker. A slow or distant cluster thus gets ready too.
+// replica repeats the barrier until one is quick. The time limit grows with each barrier, so a slow or distant cluster gets ready too.
+//
+// A barrier that is no quicker than the previous one proves nothing. A pause of the process makes a barrier slower, and leaves a
+// new backlog at the same time.
 import type { Millis } from "@quorate/core";
 import type { Read } from "@quorate/engine";
 
 const RETRY_MS = 20;
 /** The duration of a barrier up to which the replica has nothing to catch up with. */
 const QUICK_MS = 250;
-/** A barrier counts as quicker if it takes less than this fraction of the previous one. */
-const QUICKER_SHARE = 0.75;
+/** The factor by which each slow barrier raises the time limit. It reaches a second after 15 barriers. */
+const LIMIT_GROWTH = 1.1;
 
 export class Confirmation {
   readonly #read: (read: Read) => void;
@@ -32,8 +35,8 @@ export class Confirmation {
     return this.#beganAt === undefined ? 0 : this.#now() - this.#beganAt;
   }
 
-  /** Begins a barrier. `lastMs` is the duration of the previous one, if that has passed. */
-  begin(lastMs: Millis = Number.POSITIVE_INFINITY): void {
+  /** Begins a barrier. The replica serves if that barrier passes within `limitMs`. */
+  begin(limitMs: Millis = QUICK_MS): void {
     if (this.#isStopped) return;
     this.#beganAt = this.#now();
     this.#read({
@@ -41,7 +44,7 @@ export class Confirmation {
         const tookMs = this.waitedMs;
         this.#beganAt = undefined;
         this.isStateRecent = true;
-        if (tookMs > QUICK_MS && tookMs < QUICKER_SHARE * lastMs) this.begin(tookMs);
+        if (tookMs > limitMs) this.begin(LIMIT_GROWTH * limitMs);
         else this.isServing = true;
       },
       fail: () => {
