@@ -1,5 +1,5 @@
 // Which starts verify the whole state against its hash.
-import { readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
@@ -55,4 +55,23 @@ it("after a reboot, each start verifies the state until one has finished that", 
   await waitUntil(() => !readdirSync(cluster.directoryOf(0)).includes("state-1.opening"));
   await cluster.stop(0);
   expect(await verifies(cluster, { bootId })).toBe(false);
+});
+
+it("a start that ends directly after its log has recorded a reboot leaves the verification to the next start", async () => {
+  const cluster = await stoppedReplica();
+  const bootId = "another boot";
+  const fail = (step: string): void => {
+    if (step === "log") throw new Error("the start ends here");
+  };
+  await expect(cluster.start(0, { bootId, onStep: fail })).rejects.toThrow("the start ends here");
+  expect(await verifies(cluster, { bootId })).toBe(true);
+});
+
+it.runIf(process.platform === "linux")("the marker file of a start needs no block of a full disk", async () => {
+  const cluster = await stoppedReplica();
+  const blocks: number[] = [];
+  await cluster.start(0, { onStep: (step) => void (step === "state" && blocks.push(statSync(markOf(cluster)).blocks)) });
+  const empty = join(cluster.directoryOf(0), "empty");
+  writeFileSync(empty, "");
+  expect(blocks).toEqual([statSync(empty).blocks]);
 });

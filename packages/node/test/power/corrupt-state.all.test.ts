@@ -105,7 +105,7 @@ it("a state that crashes the replica is rebuilt by the next start", async () => 
   const state = stateOf(cluster.directoryOf(2))!;
   pointBeyondTheEnd(join(state, "data.mdb"));
   // The file that a start leaves if it crashes without any suspicion. Starting without it would crash this test.
-  writeFileSync(`${state}.opening`, "sound");
+  writeFileSync(`${state}.opening`, "\0");
   const back = await cluster.start(2);
   expect(readdirSync(cluster.directoryOf(2))).toContain("corrupt-state-1");
   expect(back.status().replica.incarnation).toBe(1);

@@ -58,6 +58,7 @@ async function open(options: InstanceOptions): Promise<Instance> {
     rebuild,
     onLocked,
     onPressure,
+    onReboot: (statePath) => new StateTrial(statePath).suspect(),
     isStateCorrupt: distrust?.part === "state",
     ...(distrust?.part === "all" ? { distrust: distrust.why } : {}),
     ...(files === undefined ? {} : { files }),

@@ -56,6 +56,8 @@ export interface DataDirectoryOptions extends KeyedDirectory {
   readonly bootId?: string;
   /** Called after the directory is locked against other processes, and before its data is read. */
   readonly onLocked?: () => Promise<void>;
+  /** Called if the machine has restarted since the last run. The log then records the new boot, so no later start calls it. */
+  readonly onReboot?: (statePath: string) => void;
 }
 
 export interface LogTuning {
@@ -210,6 +212,8 @@ async function open(
   const identity = { genesisHash, clusterId, incarnation: meta.incarnation, cipher };
   const logDirectory = logOf(meta);
   const [stateName, asideName] = [`state-${meta.incarnation}`, `corrupt-state-${meta.incarnation}`];
+  const statePath = join(directory, stateName);
+  if (start.kind === "restart" && !start.isSameBoot) options.onReboot?.(statePath);
   if (options.isStateCorrupt === true) await setAside(files, directory, stateName, asideName);
   await files.makeDirectory(logDirectory);
   await files.syncDirectory(directory);
@@ -241,7 +245,6 @@ async function open(
     await blockLog.close();
     throw error;
   });
-  const statePath = join(directory, stateName);
   let closing: Promise<void> | undefined;
   let rotating: Promise<unknown> = Promise.resolve();
   return {
