@@ -145,13 +145,68 @@ const earlyVoteAtUpgrade: Scenario = {
   check: (run) => expectNote(run, "votes early", { least: 1 }),
 };
 
+const abandonedCopy = defineScenario({
+  name: "abandoned-copy-frees-commits",
+  about: "commits wait while a member copies a snapshot, and the member applies them when the sources of the copy stop",
+  rules: { gcDepth: 24, weakDepth: 12, checkpointCommits: 8 },
+  tuning: { chunkBytes: 256 },
+  delays: { kind: "constant", ms: 5 },
+  workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+  faults: [],
+  chaosMs: [20_000, 20_000],
+  script(run) {
+    const { network, replicas } = run.world;
+    const away = replicas[AWAY]!;
+    const { model } = away.disk;
+    // The slow disk leaves commits waiting when the member loses its links.
+    away.disk.model = { ...model, unflushedMax: 8, flushMs: 1_000, flushEveryMs: 60_000 };
+    run.submit(0, ["SET", "large", "v".repeat(64 * 1024)]);
+    run.after(5_000, keepWriting(run, [0]));
+    run.after(2_000, () => run.nemesis.apply({ verb: "partition", groups: [[0, 1], [AWAY]] }));
+    run.after(4_000, () => run.nemesis.apply({ verb: "heal" }));
+    const isCopying = (): boolean => away.runtime?.transfer !== undefined;
+    when(run, () => isCopying() || !run.open, () => {
+      if (!run.open) return;
+      away.disk.model = model;
+      network.slow(AWAY, 200);
+      run.after(1_500, () => {
+        const { commitIndex } = away.runtime!.status();
+        run.note("waiting during the copy", isCopying() ? commitIndex - away.index : 0);
+        for (const member of [0, 1]) run.nemesis.apply({ verb: "crash", member, power: false });
+        run.after(7_000, () => {
+          run.note("waiting after the copy", commitIndex - away.index);
+          network.slow(AWAY, 1);
+          for (const member of [0, 1]) run.nemesis.apply({ verb: "restart", member });
+        });
+      });
+    });
+  },
+  check: (run) => [
+    ...expectNote(run, "waiting during the copy", { least: 20 }),
+    ...expectNote(run, "waiting after the copy", { most: 0 }),
+    ...expectEvents(run, "snapshot-restored", 1),
+  ],
+});
+
+/** The rounds are short, because a window raises the number of missed rounds from which a member counts as returning. */
+const inWindow = (scenario: Scenario): Scenario => ({
+  ...scenario,
+  name: `${scenario.name}-in-window`,
+  about: `${scenario.about}, with a window`,
+  window: 8,
+  tuning: { ...scenario.tuning, roundMs: 1 },
+});
+
 export const ABSENCES: readonly Scenario[] = [
   shortAbsence,
   shortByzantineAbsence,
   longAbsence,
   silentMember,
+  abandonedCopy,
   earlyVote,
   earlyVoteAtEpochEnd,
   earlyVoteAtFatalWork,
   earlyVoteAtUpgrade,
+  inWindow(earlyVote),
+  inWindow(earlyVoteAtEpochEnd),
 ];
