@@ -70,7 +70,9 @@ it("a start that ends directly after its log has recorded a reboot leaves the ve
 it.runIf(process.platform === "linux")("the marker file of a start needs no block of a full disk", async () => {
   const cluster = await stoppedReplica();
   const blocks: number[] = [];
-  await cluster.start(0, { onStep: (step) => void (step === "state" && blocks.push(statSync(markOf(cluster)).blocks)) });
+  await cluster.start(0, {
+    onStep: (step) => void (step === "state" && blocks.push(statSync(markOf(cluster)).blocks)),
+  });
   const empty = join(cluster.directoryOf(0), "empty");
   writeFileSync(empty, "");
   expect(blocks).toEqual([statSync(empty).blocks]);

@@ -165,21 +165,25 @@ const abandonedCopy = defineScenario({
     run.after(2_000, () => run.nemesis.apply({ verb: "partition", groups: [[0, 1], [AWAY]] }));
     run.after(4_000, () => run.nemesis.apply({ verb: "heal" }));
     const isCopying = (): boolean => away.runtime?.transfer !== undefined;
-    when(run, () => isCopying() || !run.open, () => {
-      if (!run.open) return;
-      away.disk.model = model;
-      network.slow(AWAY, 200);
-      run.after(1_500, () => {
-        const { commitIndex } = away.runtime!.status();
-        run.note("waiting during the copy", isCopying() ? commitIndex - away.index : 0);
-        for (const member of [0, 1]) run.nemesis.apply({ verb: "crash", member, power: false });
-        run.after(7_000, () => {
-          run.note("waiting after the copy", commitIndex - away.index);
-          network.slow(AWAY, 1);
-          for (const member of [0, 1]) run.nemesis.apply({ verb: "restart", member });
+    when(
+      run,
+      () => isCopying() || !run.open,
+      () => {
+        if (!run.open) return;
+        away.disk.model = model;
+        network.slow(AWAY, 200);
+        run.after(1_500, () => {
+          const { commitIndex } = away.runtime!.status();
+          run.note("waiting during the copy", isCopying() ? commitIndex - away.index : 0);
+          for (const member of [0, 1]) run.nemesis.apply({ verb: "crash", member, power: false });
+          run.after(7_000, () => {
+            run.note("waiting after the copy", commitIndex - away.index);
+            network.slow(AWAY, 1);
+            for (const member of [0, 1]) run.nemesis.apply({ verb: "restart", member });
+          });
         });
-      });
-    });
+      },
+    );
   },
   check: (run) => [
     ...expectNote(run, "waiting during the copy", { least: 20 }),
