@@ -133,10 +133,19 @@ it("a repeated sign-in writes nothing, a password counts only at its member, and
   const invitation = { method: "POST", body: JSON.stringify({ kind: "add", name: "r5", force: true }) };
   expect(await ask(0, shop, "/v1/members", invitation)).toContain("no replica may see the token");
 
-  for (const command of [commandOf("shop", "SET a 1"), commandOf("", "PART p 0 1 x"), commandOf("", "RESUME")])
-    expect(forwardingRefusal(cluster.replica(0), command)).toMatch(/observers forward only/);
-  for (const command of [commandOf("app", "SET a 1"), commandOf("", "LEVEL.SUPPORT 2 0123456789abcdef 00 edge")])
-    expect(forwardingRefusal(cluster.replica(0), command)).toBeUndefined();
+  for (const command of [
+    commandOf("shop", "SET a 1"),
+    commandOf("", "PART p 0 1 x"),
+    commandOf("", "RESUME"),
+    commandOf("", "SUBSCRIBERS.REPORT other a 1 0"),
+  ])
+    expect(forwardingRefusal(cluster.replica(0), command, "edge")).toMatch(/observers forward only/);
+  for (const command of [
+    commandOf("app", "SET a 1"),
+    commandOf("", "LEVEL.SUPPORT 2 0123456789abcdef 00 edge"),
+    commandOf("", "SUBSCRIBERS.REPORT edge a 1 0"),
+  ])
+    expect(forwardingRefusal(cluster.replica(0), command, "edge")).toBeUndefined();
   expect(await tryCall(cluster.replica(0), ["SET", "a", "1"])).toMatchObject({ error: { code: "NOPERM" } });
   expect(await tryCall(cluster.replica(0), ["SET", "a", "1"], { user: "shop" })).toMatchObject({ value: "OK" });
 });

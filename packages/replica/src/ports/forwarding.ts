@@ -1,7 +1,7 @@
 // Converts between the outcomes of commands and what an observer and its upstream exchange.
 import { type Command, decodeCommand, isRejection } from "@quorate/core";
 import type { Forwarded } from "@quorate/engine";
-import { byteString, bytesOf, databaseOf, PART, packReply, unpackReply } from "@quorate/machine";
+import { type ByteString, byteString, bytesOf, databaseOf, PART, packReply, unpackReply } from "@quorate/machine";
 import {
   forwardingRefusal,
   OUT_OF_SPACE,
@@ -30,11 +30,12 @@ const failed = (text: string): Outcome => ({
 });
 
 /**
- * Executes a command that an observer has forwarded, like a command of a local client. `limit` may refuse the command by
+ * Executes a command that the named observer has forwarded, like a command of a local client. `limit` may refuse the command by
  * returning an error reply.
  */
 export function execute(
   replica: RunningReplica,
+  observer: ByteString,
   bytes: Uint8Array,
   answer: (result: Forwarded) => void,
   limit: (command: Command) => string | undefined,
@@ -45,7 +46,7 @@ export function execute(
     return;
   }
   const isShort = replica.pressure !== "none" && addsData(replica, command.words);
-  const refusal = isShort ? OUT_OF_SPACE : (forwardingRefusal(replica, command) ?? limit(command));
+  const refusal = isShort ? OUT_OF_SPACE : (forwardingRefusal(replica, command, observer) ?? limit(command));
   const writer = command.user === "" ? replica : replica.connections.signedCommands;
   if (refusal !== undefined) answer(forwardedOf(failed(refusal)));
   else writer.submit(command as Submission, (outcome) => answer(forwardedOf(outcome)));
