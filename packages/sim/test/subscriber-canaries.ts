@@ -10,7 +10,7 @@ export const SUBSCRIBER_CANARIES: readonly Canary[] = [
     name: "confirmed-before-counted",
     about: "a subscription is confirmed before its report is applied",
     scenario,
-    sabotage: () => replace(SubscriberReports.prototype, "whenCounted", () => false),
+    sabotage: () => replace(SubscriberReports.prototype, "whenCounted", () => undefined),
     report: /subscribers: too few/,
   },
   {

@@ -2,7 +2,7 @@
 //
 //   y c                 number of the tenants that were created
 //   y n name            database of a tenant
-//   y d database        name and quotas
+//   y d database        quotas, last change and name
 //   y w database        bucket of its steps
 //   y j database        the same for its feeds
 
@@ -25,6 +25,8 @@ export type TenantQuotas = Readonly<Record<(typeof QUOTAS)[number], number>>;
 export interface Tenant extends TenantQuotas {
   readonly name: ByteString;
   readonly database: number;
+  /** The value of `Users.revision` after the last change of the quotas; 0 if they have never changed. */
+  readonly changedAt: number;
 }
 
 export interface Usage {
@@ -116,11 +118,12 @@ export class Tenants {
       throw accessErrors.tooManyTenants(TENANTS_MAX);
     this.#batch.put(CREATED, varint(created + 1));
     this.#batch.put(NAMES + name, varint(database));
-    return { name, database, keys: 0, bytes: 0, connections: 0, steps: 0 };
+    return { name, database, changedAt: 0, keys: 0, bytes: 0, connections: 0, steps: 0 };
   }
 
   write(tenant: Tenant): void {
-    this.#batch.put(tenantKey(tenant.database), QUOTAS.map((quota) => varint(tenant[quota])).join("") + tenant.name);
+    const quotas = QUOTAS.map((quota) => varint(tenant[quota])).join("");
+    this.#batch.put(tenantKey(tenant.database), quotas + varint(tenant.changedAt) + tenant.name);
   }
 
   remove(tenant: Tenant): void {
@@ -208,5 +211,5 @@ const numberIn = (record: ByteString | undefined): number => (record === undefin
 function unpack(database: number, record: ByteString): Tenant {
   const from = new Unpacker(record);
   const [keys, bytes, connections, steps] = [from.varint(), from.varint(), from.varint(), from.varint()];
-  return { database, keys, bytes, connections, steps, name: from.rest() };
+  return { database, keys, bytes, connections, steps, changedAt: from.varint(), name: from.rest() };
 }

@@ -8,28 +8,34 @@ export class MessageStream {
   position = "";
   /** The replicas that could not continue the messages since the last restored link, with their reasons. */
   readonly refusals: Map<Replica, string> = new Map();
-  #held = "";
+  /** The messages since the position, without their first bytes. */
+  #held: ByteString[] = [];
+  #heldBytes = 0;
   #hasEnded = false;
 
   get heldBytes(): number {
-    return this.#held.length;
+    return this.#heldBytes;
   }
 
   add(message: ByteString): void {
-    if (!this.#hasEnded) this.#held += message;
+    if (this.#hasEnded) return;
+    this.#held.push(message);
+    this.#heldBytes += message.length;
   }
 
-  /** Moves to a position, and returns the messages up to it. */
-  reach(position: ByteString): ByteString {
-    const messages = this.#held;
-    this.#held = "";
-    if (!this.#hasEnded) this.position = copyOf(position);
+  /** Moves to the position of a frame, and returns the messages up to it. */
+  reach(frame: ByteString): ByteString {
+    let messages = "";
+    for (const message of this.#held) messages += frame[0] + message;
+    this.dropHeld();
+    if (!this.#hasEnded) this.position = copyOf(frame.slice(1));
     return messages;
   }
 
   /** Drops the messages of an incomplete commit. The next link sends them again. */
   dropHeld(): void {
-    this.#held = "";
+    this.#held = [];
+    this.#heldBytes = 0;
   }
 
   /** Passes on no more messages, because a later one would hide a gap. */

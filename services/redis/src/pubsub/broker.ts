@@ -6,7 +6,15 @@
 import { randomBytes } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import type { CommitIndex } from "@quorate/core";
-import { bytesOf, DEFAULT_USER, type KeyChange, type Publication, tenantOfName, utf8 } from "@quorate/machine";
+import {
+  bytesOf,
+  DEFAULT_USER,
+  type KeyChange,
+  type Publication,
+  tenantBit,
+  tenantOfName,
+  utf8,
+} from "@quorate/machine";
 import { type Counter, DEFAULT_DEADLINE_MS, type Instruments, type RunningReplica } from "@quorate/server";
 import { SUBSCRIPTIONS_BYTES_MAX } from "../module/subscribers/shares.ts";
 import { bytesOfChanges, bytesOfMessages, Delivery, type Steps, tenantOf } from "./delivery.ts";
@@ -31,12 +39,15 @@ export interface Replay {
   readonly client: Subscriber;
   readonly link: SubscriberLink;
   readonly tenant: number;
-  readonly user: string;
+  /** The present user, and each earlier one that may have made a subscription. */
+  readonly users: readonly string[];
   readonly position: CommitIndex;
 }
 
 /** Why a subscriber cannot continue at this replica. docs/proxy.md explains the reasons. */
 export type GapReason = Shortfall | "behind" | "user-changed" | "key-events-changed" | "change-log-full";
+
+type ReplaySteps = Generator<undefined, GapReason | undefined>;
 
 const SERIES_REQUEST = "subscribers";
 
@@ -103,12 +114,15 @@ export class Broker {
    * Sends a link the messages after a position, and lets it receive new ones in the step in which it has caught up. The caller runs
    * the steps in the client's turns, so a replay delays no delivery. Returns the reason if the link cannot get all messages.
    */
-  *replay({ client, link, position, tenant, user }: Replay): Generator<undefined, GapReason | undefined> {
+  *replay({ client, link, position, tenant, users }: Replay): ReplaySteps {
     let reason: GapReason | undefined = position > this.last ? "behind" : undefined;
     let reached = position;
     for (; reason === undefined && reached < this.last; yield) {
       const commit = this.#recent.get(tenant, ++reached);
-      reason = typeof commit === "string" ? commit : yield* this.#replayCommit(client, tenant, user, commit);
+      reason =
+        typeof commit === "string"
+          ? commit
+          : yield* this.#whileUnchanged(users, commit, this.#replayCommit(client, tenant, commit));
     }
     this.#replays.inc({ outcome: reason ?? "continued" });
     if (reason !== undefined) return reason;
@@ -117,19 +131,28 @@ export class Broker {
     return undefined;
   }
 
-  *#replayCommit(
-    client: Subscriber,
-    tenant: number,
-    user: string,
-    commit: Publication,
-  ): Generator<undefined, GapReason | undefined> {
+  /**
+   * Runs the replay of a commit as long as the users have not changed since that commit. Any client can name a position, and can
+   * delay each step by reading slowly. It must get no message from a time at which a user had other permissions, or another tenant.
+   */
+  *#whileUnchanged(users: readonly string[], { usersRevisionBefore }: Publication, steps: ReplaySteps): ReplaySteps {
+    const { replica } = this.#options;
+    const hasChanged = (user: string): boolean =>
+      (replica.userChangedAt(user || DEFAULT_USER) ?? Number.POSITIVE_INFINITY) > usersRevisionBefore;
+    for (let checkedAt = -1; ; yield) {
+      if (checkedAt !== this.last && users.some(hasChanged)) return "user-changed";
+      checkedAt = this.last;
+      const step = steps.next();
+      if (step.done === true) return step.value;
+    }
+  }
+
+  *#replayCommit(client: Subscriber, tenant: number, commit: Publication): ReplaySteps {
     const [{ replica }, { subscriptions }] = [this.#options, this];
-    // Any client can name a position. It must get no message from a time at which its user had other permissions, or another tenant.
-    const changedAt = replica.userChangedAt(user || DEFAULT_USER) ?? Number.POSITIVE_INFINITY;
-    if (changedAt > commit.usersRevisionBefore) return "user-changed";
     const delivery = new Delivery(subscriptions.audienceOfClient(client), commit.index, true);
     const interest = subscriptions.interestOf(client);
-    if (mayConcern(commit, interest)) {
+    // The changes of other tenants may have left the change log already.
+    if (mayConcern(commit, interest) && (commit.tenantBits & tenantBit(tenant)) !== 0) {
       const { flags, revision } = readKeyEvents(replica);
       if (tenant === 0 && revision > commit.revisionBefore) return "key-events-changed";
       for (const page of isWanted(interest, flags) ? changesOf(replica, commit) : []) {
@@ -178,8 +201,8 @@ export class Broker {
   }
 }
 
-const mayConcern = ({ revision, revisionBefore }: Publication, { named, wild }: KeyInterest): boolean =>
-  revision > revisionBefore && named + wild > 0;
+const mayConcern = ({ revision, revisionBefore }: Publication, { named, ofTenants, wild }: KeyInterest): boolean =>
+  revision > revisionBefore && named + ofTenants + wild > 0;
 
 function reportPorts({ replica, service }: BrokerOptions): ReportPorts {
   return {

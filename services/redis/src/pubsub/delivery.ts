@@ -59,7 +59,7 @@ export class Delivery {
   /** Sends the published messages, which end the commit. */
   *finish(messages: readonly Message[]): Steps {
     for (const message of messages) {
-      yield* this.#publish(message, "", "");
+      yield* this.#publish(message, "");
       yield;
     }
     for (const link of this.#reached) {
@@ -68,8 +68,8 @@ export class Delivery {
     }
   }
 
-  /** Patterns that do not start with `beginning` are ignored. If `key` is not empty, only clients that may read it get the message. */
-  *#publish({ channel, isSharded, message }: Message, beginning: ByteString, key: ByteString): Steps {
+  /** Patterns that do not start with `beginning` are ignored. With a `key`, only clients that may read it get the message. */
+  *#publish({ channel, isSharded, message }: Message, beginning: ByteString, key?: ByteString): Steps {
     const shown = withoutTenant(channel);
     if (isSharded) return yield* this.#send("shard", channel, ["smessage", shown, message], key);
     yield* this.#send("channel", channel, ["message", shown, message], key);
@@ -84,20 +84,18 @@ export class Delivery {
     }
   }
 
-  *#send(kind: SubscriptionKind, name: ByteString, words: readonly ByteString[], key: ByteString): Steps {
+  *#send(kind: SubscriptionKind, name: ByteString, words: readonly ByteString[], key?: ByteString): Steps {
     const clients = this.#audience.subscribersOf(kind, name);
     if (clients === undefined) return;
-    // RESP2 has an array where RESP3 has a push.
-    const array = encodeCommand(words);
-    let push: ByteString | undefined;
+    const message = encodeCommand(words).slice(1);
     let bytes = 0;
     for (const client of clients) {
       const { link } = client;
       if (link !== undefined && !this.#isReplay && link.receivesAfter >= this.#index) continue;
-      if (key !== "" && !client.maySee(key)) continue;
+      if (key !== undefined && !client.maySee(key)) continue;
       if (link !== undefined) this.#reached.add(link);
-      client.deliver(client.protocol === 2 ? array : (push ??= `>${array.slice(1)}`));
-      bytes += array.length;
+      client.deliver(message);
+      bytes += message.length;
       if (bytes < STEP_SIZE) continue;
       bytes = 0;
       yield;

@@ -22,22 +22,28 @@ export const KEY_CHANNELS = "__key";
 const QUERY = ["SETTING.GET", KEY_EVENTS].map(bytesOf);
 const PAGE_SIZE = 256;
 
-/** The numbers of subscriptions that name the channels of notifications, and of patterns such as `*` that can match them. */
+/** The numbers of subscriptions that can get notifications. */
 export interface KeyInterest {
+  /** The subscriptions of tenants that name the channels of notifications. The parameter does not concern them. */
+  ofTenants: number;
+  /** The other subscriptions that name those channels. */
   named: number;
+  /** The patterns such as `*` that can match those channels. */
   wild: number;
 }
+
+export const NO_INTEREST: Readonly<KeyInterest> = { ofTenants: 0, named: 0, wild: 0 };
 
 /** Returns how a subscription concerns notifications, if it does. */
 export function keyInterestOf(kind: SubscriptionKind, name: ByteString): keyof KeyInterest | undefined {
   if (kind === "shard") return undefined;
-  if (withoutTenant(name).startsWith(KEY_CHANNELS)) return "named";
+  if (withoutTenant(name).startsWith(KEY_CHANNELS)) return tenantOfName(name) === 0 ? "named" : "ofTenants";
   const isWild = kind === "pattern" && tenantOfName(name) === 0 && KEY_CHANNELS.startsWith(beginningOf(name));
   return isWild ? "wild" : undefined;
 }
 
-export const isWanted = ({ named, wild }: KeyInterest, flags: string | undefined): boolean =>
-  flags === undefined ? named > 0 : flags !== "" && named + wild > 0;
+export const isWanted = ({ named, ofTenants, wild }: KeyInterest, flags: string | undefined): boolean =>
+  ofTenants > 0 || (flags === undefined ? named > 0 : flags !== "" && named + wild > 0);
 
 /**
  * Reads the parameter from the local state. `revision` is that of the last change of a key before the parameter has changed. It is

@@ -8,10 +8,10 @@ import type { Message, Publication } from "@quorate/machine";
 import type { ClientMemory, MemoryUser } from "@quorate/server";
 import { bytesOfMessages } from "./delivery.ts";
 
-const AGE_MS_MAX = 60_000;
+export const AGE_MS_MAX = 60_000;
 const COMMITS_MAX = 2 ** 16;
-/** The number of values that the ring has for each commit: its time, and the three revisions of its publication. */
-const FIELDS = 4;
+/** The number of values that the ring has for each commit: its time, and the numbers of its publication. */
+const FIELDS = 5;
 /** The part of the clients' memory for the messages of all tenants. */
 const MEMORY_SHARE = 1 / 16;
 /** The part of that limit which an overflow frees, so that the tenants are not compared for each commit. */
@@ -53,9 +53,9 @@ export class RecentCommits {
 
   /** Adds the commit after `last`. */
   add(publication: Publication, messagesOf: ReadonlyMap<number, readonly Message[]>): void {
-    const { index, revision, revisionBefore, usersRevisionBefore } = publication;
+    const { index, revision, revisionBefore, tenantBits, usersRevisionBefore } = publication;
     this.last = index;
-    this.#ring.set([performance.now(), revisionBefore, revision, usersRevisionBefore], placeOf(index));
+    this.#ring.set([performance.now(), revisionBefore, revision, usersRevisionBefore, tenantBits], placeOf(index));
     for (const [tenant, messages] of messagesOf) {
       const [own, bytes] = [
         this.#tenants.get(tenant) ?? this.#addTenant(tenant),
@@ -82,6 +82,7 @@ export class RecentCommits {
       revisionBefore: ring[at + 1]!,
       revision: ring[at + 2]!,
       usersRevisionBefore: ring[at + 3]!,
+      tenantBits: ring[at + 4]!,
     };
   }
 

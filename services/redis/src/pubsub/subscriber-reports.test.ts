@@ -1,5 +1,5 @@
 // The simulator runs the reports through faults (scenarios `subscribers-…`). These tests cover the tenants and the patience.
-import { OK, type Reply, tenantPrefix } from "@quorate/machine";
+import { ByteMap, OK, type Reply, tenantPrefix } from "@quorate/machine";
 import { afterEach, expect, it, vi } from "vitest";
 import { SubscriberReports } from "./subscriber-reports.ts";
 
@@ -33,6 +33,16 @@ it("a tenant's subscription does not wait for the many subscriptions of another 
     return [...confirmed];
   });
   expect(afterEachReport).toEqual([[17], [17], [17], [17, 16]]);
+});
+
+it("a report does not search the start of a long backlog for each of its names", () => {
+  const { reports, sent } = open();
+  for (let at = 0; at < 1000; at++) reports.count("channel", String(at), 1);
+  const values = vi.spyOn(ByteMap.prototype, "values");
+  vi.advanceTimersByTime(1);
+  const searches = values.mock.calls.length;
+  values.mockRestore();
+  expect([searches, sent[0]!.words.length]).toEqual([1, 5 + 3 * 256]);
 });
 
 it("without a quorum, subscriptions are confirmed after a second, and those that have ended are never reported", () => {

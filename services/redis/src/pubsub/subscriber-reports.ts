@@ -100,13 +100,15 @@ export class SubscriberReports {
 
   /**
    * Calls `done` later, when the state has the tenant's changes so far, or when no report was applied for a second. The calls for one
-   * tenant keep their order. Returns false, and calls nothing, if the state has the changes already.
+   * tenant keep their order. Returns a function that cancels the call. Returns undefined, and calls nothing, if the state has the
+   * changes already.
    */
-  whenCounted(tenant: number, done: () => void): boolean {
-    if (this.#state === "closed" || this.#oldestChangeOf(tenant) > this.#changes) return false;
-    this.#laneOf(tenant).waiters.add({ change: this.#changes, since: this.#ports.now(), done });
+  whenCounted(tenant: number, done: () => void): (() => void) | undefined {
+    if (this.#state === "closed" || this.#oldestChangeOf(tenant) > this.#changes) return undefined;
+    const [{ waiters }, waiter] = [this.#laneOf(tenant), { change: this.#changes, since: this.#ports.now(), done }];
+    waiters.add(waiter);
     this.#time(PATIENCE_MS);
-    return true;
+    return () => void waiters.delete(waiter);
   }
 
   /** Whether the state has all changes of this server. */
@@ -201,9 +203,12 @@ export class SubscriberReports {
 
   #fillBatch(): void {
     let bytes = 0;
-    // The loop also reaches the lanes that it moves to the end.
-    for (const [tenant, lane] of this.#lanes) {
-      const pending = lane.changed.values().next().value;
+    // A new iterator passes over all deleted entries at the start of a map, so one for each name would take quadratic time.
+    const turns = [...this.#lanes].map(([tenant, lane]) => ({ tenant, lane, rest: lane.changed.values() }));
+    // The loop also reaches the turns that it appends.
+    for (const turn of turns) {
+      const { lane, rest, tenant } = turn;
+      const pending = rest.next().value;
       if (pending === undefined) continue;
       if (this.#batch.length >= NAMES_MAX || bytes >= BYTES_MAX) return;
       lane.changed.delete(pending.key);
@@ -211,6 +216,7 @@ export class SubscriberReports {
       bytes += pending.key.length;
       this.#lanes.delete(tenant);
       this.#lanes.set(tenant, lane);
+      turns.push(turn);
     }
   }
 

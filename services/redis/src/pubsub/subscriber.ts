@@ -4,13 +4,11 @@ import type { ByteString } from "@quorate/machine";
 import type { SubscriptionKind } from "../module/subscribers/totals.ts";
 
 export interface Subscriber {
-  /** The version of RESP. */
-  readonly protocol: 2 | 3;
   readonly link: SubscriberLink | undefined;
   /** Whether the client may learn of a change of this key. */
   maySee(key: ByteString): boolean;
-  /** Sends a published message or a keyspace notification. */
-  deliver(text: ByteString): void;
+  /** Sends a published message or a keyspace notification. It lacks its first byte, which depends on the version of RESP. */
+  deliver(message: ByteString): void;
 }
 
 /** The link of a subscriber behind a proxy. Its position is the last commit whose messages it has got. */

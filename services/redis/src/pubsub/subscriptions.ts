@@ -1,5 +1,6 @@
 // The subscriptions of the clients of this server: channels, patterns and shard channels. The names of a tenant carry the tenant's
 // prefix here; the tenant's clients see them without it.
+import { performance } from "node:perf_hooks";
 import {
   ByteMap,
   ByteSet,
@@ -13,11 +14,12 @@ import {
 import type { ClientMemory, MemoryUser } from "@quorate/server";
 import { KINDS, type SubscriptionKind } from "../module/subscribers/totals.ts";
 import type { Audience, Matcher } from "./delivery.ts";
-import { type KeyInterest, keyInterestOf } from "./key-events.ts";
+import { type KeyInterest, keyInterestOf, NO_INTEREST } from "./key-events.ts";
+import { AGE_MS_MAX } from "./recent-commits.ts";
 import type { Subscriber } from "./subscriber.ts";
 import type { SubscriberReports } from "./subscriber-reports.ts";
 
-/** How long the subscriptions of an ended link still count, so that its proxy can restore them on another link. */
+/** How long the subscriptions of an ended link still count, so that its proxy can restore them on another link. See `prolong`. */
 const SWITCH_MS = 5000;
 
 const byKind = <T>(create: () => T): Record<SubscriptionKind, T> => ({
@@ -42,15 +44,20 @@ interface OfClient extends Record<SubscriptionKind, ByteSet>, KeyInterest {
   bytes: number;
 }
 
+interface Departed extends MemoryUser {
+  readonly endedAt: number;
+  readonly timer: NodeJS.Timeout;
+}
+
 export class Subscriptions {
   /** The interest of all clients in keyspace notifications. */
-  readonly interest: KeyInterest = { named: 0, wild: 0 };
+  readonly interest: KeyInterest = { ...NO_INTEREST };
   readonly #topics = byKind(() => new ByteMap<Set<Subscriber>>());
   readonly #ofClient = new Map<Subscriber, OfClient>();
   /** The tenants that have subscriptions, by their databases. 0 is for clients without a tenant. */
   readonly #tenants = new Map<number, OfTenant>();
-  /** The ended links whose subscriptions still count. */
-  readonly #departed = new Set<MemoryUser>();
+  /** The ended links whose subscriptions still count, by their names. */
+  readonly #departed = new ByteMap<Departed>();
   readonly #memory: ClientMemory;
   readonly #reports: SubscriberReports;
   readonly #bytesMax: number;
@@ -64,7 +71,7 @@ export class Subscriptions {
   }
 
   close(): void {
-    for (const departed of this.#departed) departed.disconnect();
+    for (const departed of this.#departed.values()) departed.disconnect();
   }
 
   add(client: Subscriber, kind: SubscriptionKind, name: ByteString): void {
@@ -85,7 +92,7 @@ export class Subscriptions {
     this.#tenants.set(tenant, ofTenant);
     let own = this.#ofClient.get(client);
     if (own === undefined) {
-      own = { ...byKind(() => new ByteSet()), bytes: 0, named: 0, wild: 0 };
+      own = { ...byKind(() => new ByteSet()), ...NO_INTEREST, bytes: 0 };
       this.#ofClient.set(client, own);
     }
     own[kind].add(name);
@@ -101,28 +108,36 @@ export class Subscriptions {
     if (this.#stopDelivery(client, kind, name)) this.#stopCounting(kind, name);
   }
 
-  /** Removes all subscriptions of a client that has disconnected or was reset. With `isSwitching`, they count a little longer. */
-  removeAll(client: Subscriber, isSwitching = false): void {
+  /** Removes all subscriptions of a client that has disconnected or was reset. With the name of a `link`, they count for its switch. */
+  removeAll(client: Subscriber, link?: ByteString): void {
     const bytes = this.bytesOf(client);
     const ended = KINDS.flatMap((kind) => this.of(client, kind).map((name) => [kind, name] as const));
     for (const [kind, name] of ended) this.#stopDelivery(client, kind, name);
     this.#ofClient.delete(client);
-    if (isSwitching && bytes > 0) this.#keepCounting(ended, bytes);
+    if (link !== undefined && bytes > 0) this.#keepCounting(link, ended, bytes);
     else for (const [kind, name] of ended) this.#stopCounting(kind, name);
   }
 
-  #keepCounting(ended: readonly (readonly [SubscriptionKind, ByteString])[], bytes: number): void {
-    const departed: MemoryUser = {
-      owner: "switching subscribers",
+  /** Begins the time again for which an ended link counts, unless its subscriber has waited for too long to get a replay. */
+  prolong(link: ByteString): void {
+    const departed = this.#departed.get(link);
+    if (departed !== undefined && performance.now() - departed.endedAt < AGE_MS_MAX) departed.timer.refresh();
+  }
+
+  #keepCounting(link: ByteString, ended: readonly (readonly [SubscriptionKind, ByteString])[], bytes: number): void {
+    this.#departed.get(link)?.disconnect();
+    const departed: Departed = {
+      owner: `switching subscribers of ${tenantOfName(ended[0]![1])}`,
+      endedAt: performance.now(),
+      timer: setTimeout(() => departed.disconnect(), SWITCH_MS).unref(),
       disconnect: () => {
-        clearTimeout(timer);
-        this.#departed.delete(departed);
+        clearTimeout(departed.timer);
+        this.#departed.delete(link);
         this.#memory.reserve(departed, 0);
         for (const [kind, name] of ended) this.#stopCounting(kind, name);
       },
     };
-    const timer = setTimeout(departed.disconnect, SWITCH_MS).unref();
-    this.#departed.add(departed);
+    this.#departed.set(link, departed);
     this.#memory.reserve(departed, bytes);
   }
 
@@ -177,7 +192,7 @@ export class Subscriptions {
   }
 
   interestOf(client: Subscriber): KeyInterest {
-    return this.#ofClient.get(client) ?? { named: 0, wild: 0 };
+    return this.#ofClient.get(client) ?? NO_INTEREST;
   }
 
   hasTenant(tenant: number): boolean {

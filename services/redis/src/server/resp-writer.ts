@@ -6,6 +6,9 @@ import { type ByteString, formatDouble, type Reply } from "@quorate/machine";
 /** The RESP version of a connection. RESP2 is used until the client sends HELLO 3. */
 export type Protocol = 2 | 3;
 
+/** Returns the first byte of a message that answers no command. RESP2 has an array where RESP3 has a push. */
+export const pushMarkOf = (protocol: Protocol): string => (protocol === 2 ? "*" : ">");
+
 export function writeReply(reply: Reply, protocol: Protocol): ByteString {
   switch (reply.kind) {
     case "simple":

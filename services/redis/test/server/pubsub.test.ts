@@ -1,6 +1,7 @@
 import { createAccess } from "@quorate/server";
-import { RespClient, waitUntil } from "@quorate/test-kit";
-import { describe, expect, it } from "vitest";
+import { atEnd, RespClient, waitUntil } from "@quorate/test-kit";
+import { describe, expect, it, vi } from "vitest";
+import { SubscriberReports } from "../../src/pubsub/subscriber-reports.ts";
 import { ask } from "../proxy/open-proxy.ts";
 import { openClients, openClusterClients } from "./open-clients.ts";
 import { openTestServer, type TestServerOptions } from "./open-server.ts";
@@ -236,6 +237,30 @@ describe("a tenant with slow patterns", () => {
 });
 
 describe("a client with subscriptions", () => {
+  it("makes only a limited number of confirmations wait, and none after it has closed", async () => {
+    const { connect, replica } = await openTestServer();
+    const [client, other] = [await connect(), await connect()];
+    const { whenCounted } = SubscriberReports.prototype;
+    let waiting = 0;
+    const spy = vi.spyOn(SubscriberReports.prototype, "whenCounted");
+    atEnd(() => spy.mockRestore());
+    spy.mockImplementation(function (this: SubscriberReports, tenant) {
+      const cancel = whenCounted.call(this, tenant, () => {});
+      waiting++;
+      return () => {
+        waiting--;
+        cancel?.();
+      };
+    });
+    replica.hold();
+    client.send(...Array.from({ length: 1500 }, () => ["SUBSCRIBE", "a"]));
+    await waitUntil(() => waiting >= 1024);
+    await other.run("PING");
+    expect(waiting).toBe(1024);
+    await other.run("CLIENT", "KILL", "TYPE", "pubsub");
+    await waitUntil(() => waiting === 0);
+  });
+
   it("gets an error at the memory limit, until it ends a subscription", async () => {
     const client = await (await openTestServer({ clientMemoryBytes: 800_000 })).connect();
     const [first, second] = ["a".repeat(1000), "b".repeat(1000)];

@@ -130,11 +130,14 @@ export const tenantCommands: BuiltInFamily = {
       examples: [CREATE, { run: "TENANT.SET shop CONNECTIONS 200 STEPS 500000", reply: "OK" }],
       run(context, [name, ...args]) {
         checkMayGivePermissions(context);
-        const { tenants } = context;
-        const before = tenants.named(checkedName(name!)) ?? tenants.create(name!);
+        const { tenants, users } = context;
+        const existing = tenants.named(checkedName(name!));
+        const before = existing ?? tenants.create(name!);
         const tenant = withQuotas(before, args);
         if (tenant.steps !== before.steps) tenants.forgive(tenant);
-        tenants.write(tenant);
+        const isChanged = existing !== undefined && QUOTAS.some((quota) => tenant[quota] !== existing[quota]);
+        if (isChanged) users.touch();
+        tenants.write(isChanged ? { ...tenant, changedAt: users.revision } : tenant);
         return OK;
       },
     },

@@ -110,7 +110,7 @@ class Server {
       confirm(now);
     };
     this.reports.count("channel", channel, more);
-    if (!this.reports.whenCounted(0, done)) done();
+    if (this.reports.whenCounted(0, done) === undefined) done();
   }
 
   /** Some commands are refused, and some replies are lost, although the replica has a quorum. */

@@ -2,7 +2,7 @@
 import { CommandError, copyOf, type Reply } from "@quorate/machine";
 import { traitsOf } from "../links/proxies.ts";
 import { LINK_VERSION, VERSION_MISMATCH } from "../links/proxy-protocol.ts";
-import { array, bulk, error, integer, wholeNumber } from "../replies.ts";
+import { array, bulk, error, integer, OK, wholeNumber } from "../replies.ts";
 import { PUSHED, type ServerCommand } from "../server-command.ts";
 
 const LINK_NAME_BYTES_MAX = 64;
@@ -20,7 +20,7 @@ export const proxy: ServerCommand = {
   need: "none",
   summary: "Internal: serves quorate proxy.",
   syntax: "PROXY subcommand [argument ...]",
-  subcommands: ["closed", "commands", "fail", "link", "status"],
+  subcommands: ["closed", "commands", "fail", "link", "status", "switching"],
   when: "answered",
   inTransaction: "run",
   worksWhileSubscribed: true,
@@ -37,6 +37,10 @@ export const proxy: ServerCommand = {
       }
       case "closed":
         return integer(Number(proxies.hasClosed(args[0] ?? "")));
+      // SWITCHING link: the subscriber of an ended link still waits for another one.
+      case "switching":
+        server.subscriptions.prolong(args[0] ?? "");
+        return OK;
       case "link": {
         const [name = "", cluster, version] = args;
         if (cluster === undefined || name.length > LINK_NAME_BYTES_MAX || client.link !== undefined) break;
