@@ -50,6 +50,18 @@ it.each([
   expect(confirmation.isServing).toBe(true);
 });
 
+it("a slow cluster that also refuses every second barrier gets ready", () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { confirmation, pass, reads } = begin();
+  for (let count = 0; count < 9; count++) {
+    reads.shift()!.fail();
+    vi.runAllTimers();
+    pass(500);
+  }
+  expect(confirmation.isServing).toBe(true);
+});
+
 it("a refused barrier is repeated until the replica stops", () => {
   vi.useFakeTimers();
   onTestFinished(() => void vi.useRealTimers());

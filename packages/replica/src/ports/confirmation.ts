@@ -49,7 +49,7 @@ export class Confirmation {
       },
       fail: () => {
         this.#beganAt = undefined;
-        if (!this.#isStopped) this.#timer = setTimeout(() => this.begin(), RETRY_MS).unref();
+        if (!this.#isStopped) this.#timer = setTimeout(() => this.begin(limitMs), RETRY_MS).unref();
       },
     });
   }
