@@ -50,3 +50,9 @@ it.each([
   replicas.recordAnswer(replicas.all[0]!);
   expect(replicas.ready()[0]!.url).toBe(wanted);
 });
+
+it("quick answers attract no command to a replica that is not measured, as in Byzantine mode", () => {
+  const replicas = new Replicas([], () => {});
+  replicas.all = [20, 20, 0.1].map((tripMs, at) => ({ ...newReplica("abc"[at]!), tripMs }));
+  expect(replicas.ready()).toEqual(replicas.all);
+});

@@ -114,7 +114,7 @@ export class Replicas {
     const shortestMs = Math.min(...ready.map(({ isHealthy, tripMs }) => (isHealthy ? tripMs : Infinity)));
     const rank = (replica: Replica): number => {
       const isDistant = replica.isMeasured && replica.tripMs > shortestMs + NEAR_MS;
-      const isNear = replica.isHealthy && replica.tripMs <= shortestMs + NEAR_MS;
+      const isNear = replica.isMeasured && replica.isHealthy && replica.tripMs <= shortestMs + NEAR_MS;
       if (replica === this.#preferred) return isDistant ? 2 : 0;
       return isNear ? 1 : 3;
     };
