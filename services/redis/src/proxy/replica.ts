@@ -55,6 +55,8 @@ export class Replica {
   links = 0;
   /** The number of links that are not restored yet. */
   opening = 0;
+  /** The time for which links have been opening, and none of them has been restored. */
+  openingMs = 0;
   readonly #host: ReplicaHost;
   #connection: { readonly client: Promise<RespClient>; readonly end: AbortController } | undefined;
   /** How long the open question about the status has waited. */
@@ -108,6 +110,7 @@ export class Replica {
     const { checkMs, patienceMs, silenceMs } = this.#host.limits;
     this.unreadyMs = this.state === "ready" ? 0 : this.unreadyMs + checkMs;
     this.settledMs = this.state === "ready" && this.hasCaughtUp ? this.settledMs + checkMs : 0;
+    this.openingMs = this.opening > 0 ? this.openingMs + checkMs : 0;
     if (this.hasFailed) this.failedMs += checkMs;
     if (isAnyHeard && !this.wasHeard) this.#lagMs += checkMs;
     this.wasHeard = false;

@@ -96,6 +96,24 @@ describe("with a near and a distant replica", () => {
     expect([await ask(client, "INCR n"), test.proxy.counts]).toMatchObject([":1", { moves: 0, switches: 0 }]);
   });
 
+  it("a client that has given the user `default` only the hash of a password stays signed in", async () => {
+    const test = await openTwoRegions();
+    const client = await withoutNear(test, () =>
+      clientAfter(test, `ACL SETUSER default on #${"a".repeat(64)} ~* +@all`),
+    );
+    await waitUntil(() => test.links.length > 2 || test.proxy.counts.moves > 0);
+    expect([await ask(client, "INCR n"), test.proxy.counts.moves]).toEqual([":1", 0]);
+  });
+
+  it("new clients do not queue for a near replica that is ready, but restores no link", async () => {
+    const test = await openTwoRegions();
+    test.limit({ silenceMs: 100 });
+    for (const relay of [NEAR, FAR]) pretend(test.proxy, relay, { state: "ready", hasCaughtUp: true });
+    replicasOf(test)[NEAR]!.opening += 32;
+    send(await test.connect(), "PING");
+    await waitUntil(() => linksOf(test)[FAR] === 1);
+  });
+
   it("a client stays if the near replica cannot catch up, because it could miss its own writes there", async () => {
     const test = await openTwoRegions();
     const client = await withoutNear(test, async () => {
