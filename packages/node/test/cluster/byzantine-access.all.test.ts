@@ -16,7 +16,7 @@ import {
   tokenHash,
   tryCall,
 } from "@quorate/server";
-import { atEnd, freeOffset, freePorts, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { atEnd, freeOffset, freePorts, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { splitLine } from "@quorate/test-kit/driver";
 import { expect, it, vi } from "vitest";
 import { start } from "../cli/run.ts";
@@ -139,13 +139,13 @@ it("a repeated sign-in writes nothing, a password counts only at its member, and
     commandOf("", "RESUME"),
     commandOf("", "SUBSCRIBERS.REPORT other a 1 0"),
   ])
-    expect(forwardingRefusal(cluster.replica(0), command, "edge")).toMatch(/observers forward only/);
+    expect(forwardingRefusal(cluster.replica(0), command, ["edge"])).toMatch(/observers forward only/);
   for (const command of [
     commandOf("app", "SET a 1"),
     commandOf("", "LEVEL.SUPPORT 2 0123456789abcdef 00 edge"),
     commandOf("", "SUBSCRIBERS.REPORT edge a 1 0"),
   ])
-    expect(forwardingRefusal(cluster.replica(0), command, "edge")).toBeUndefined();
+    expect(forwardingRefusal(cluster.replica(0), command, ["edge"])).toBeUndefined();
   expect(await tryCall(cluster.replica(0), ["SET", "a", "1"])).toMatchObject({ error: { code: "NOPERM" } });
   expect(await tryCall(cluster.replica(0), ["SET", "a", "1"], { user: "shop" })).toMatchObject({ value: "OK" });
 });
@@ -277,13 +277,25 @@ it("the commands of the page work, a key user changes the members by a vote, and
   expect(await atObserver(["call", "INCR", "n"])).toBe("(integer) 1");
   expect(await atObserver(["call", "GET", "n"], { QUORATE_TOKEN: SHOP_TOKEN })).toBe('"1"');
   expect(await atObserver(["call", "INCR", "n"], { QUORATE_TOKEN: SHOP_TOKEN })).toContain("observers forward only");
+
+  // The reports of this observer reach the members as commands of its feeder.
+  const fed = JSON.parse(await quorate(["member", "add", "lyon", "--observer", "--from", "paris", "--json"]));
+  expect(await quorate(["vote", "cast", String(fed.vote), "yes", "--key", keyFile])).toBe("approved");
+  expect(await quorate(["call", "USER.RULES", "shop", "+subscribe", "&*"])).toBe("OK");
+  expect(await quorate(["call", "USER.SET", "shop", "MEMBER", "lyon"])).toBe("OK");
+  const [port] = await freePorts(1);
+  await startObserver(fed.invitation.token, `127.0.0.1:${port}`);
+  const subscriber = await RespClient.connect(port!);
+  expect(await subscriber.run("AUTH", "shop", SHOP_TOKEN)).toBe("OK");
+  expect(await subscriber.run("SUBSCRIBE", "news")).toContain("subscribe");
+  await waitUntil(async () => (await quorate(["call", "PUBLISH", "news", "1"])) === "(integer) 1", "the report");
 });
 
 /** Joins an observer to the cluster with this token, waits until it is ready, and returns its HTTP URL. */
-async function startObserver(token: string): Promise<string> {
+async function startObserver(token: string, redis = "off"): Promise<string> {
   const [peer, http] = (await freePorts(2)).map((port) => `127.0.0.1:${port}`);
-  const settings = ["--address", peer!, "--http-listen", http!, "--redis-listen", "off", "--durability", "os"];
-  const observer = start(["join", token, "--dir", join(temporaryDirectory("observer"), "paris"), ...settings]);
+  const settings = ["--address", peer!, "--http-listen", http!, "--redis-listen", redis, "--durability", "os"];
+  const observer = start(["join", token, "--dir", join(temporaryDirectory("observer"), "data"), ...settings]);
   atEnd(() => {
     observer.signal("SIGTERM");
     return observer.code;

@@ -18,7 +18,7 @@ function forward(user: string, refusal?: string): readonly unknown[] {
   const words = ["SET", "a", "1"].map(encodeUtf8);
   const command = encodeCommand({ words, user, notAfter: 1, session: undefined, clientSignature: undefined });
   const answer = (result: Forwarded) => events.push(outcomeOf(result));
-  execute(replica as unknown as RunningReplica, "edge", command, answer, () => refusal);
+  execute(replica as unknown as RunningReplica, ["edge"], command, answer, () => refusal);
   return events;
 }
 

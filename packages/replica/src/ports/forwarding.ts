@@ -30,12 +30,12 @@ const failed = (text: string): Outcome => ({
 });
 
 /**
- * Executes a command that the named observer has forwarded, like a command of a local client. `limit` may refuse the command by
- * returning an error reply.
+ * Executes a command that an observer has forwarded, like a command of a local client. It comes from one of the observers that
+ * `senders` names. `limit` may refuse the command by returning an error reply.
  */
 export function execute(
   replica: RunningReplica,
-  observer: ByteString,
+  senders: readonly ByteString[],
   bytes: Uint8Array,
   answer: (result: Forwarded) => void,
   limit: (command: Command) => string | undefined,
@@ -46,7 +46,7 @@ export function execute(
     return;
   }
   const isShort = replica.pressure !== "none" && addsData(replica, command.words);
-  const refusal = isShort ? OUT_OF_SPACE : (forwardingRefusal(replica, command, observer) ?? limit(command));
+  const refusal = isShort ? OUT_OF_SPACE : (forwardingRefusal(replica, command, senders) ?? limit(command));
   const writer = command.user === "" ? replica : replica.connections.signedCommands;
   if (refusal !== undefined) answer(forwardedOf(failed(refusal)));
   else writer.submit(command as Submission, (outcome) => answer(forwardedOf(outcome)));

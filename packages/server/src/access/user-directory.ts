@@ -88,10 +88,7 @@ export class UserDirectory {
     return reply?.kind === "bulk" ? this.find(reply.value) : undefined;
   }
 
-  /**
-   * Returns a tenant's connection quota. The quota is not cached: the cache is cleared only when a user changes, and the quota
-   * can change without that.
-   */
+  /** Returns a tenant's connection quota. */
   connectionsMax(tenant: string): number {
     return integerIn(fieldsIn(this.#query("TENANT.GET", tenant))?.get("connections-max"));
   }
