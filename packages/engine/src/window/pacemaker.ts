@@ -52,7 +52,8 @@ export class WindowPacemaker extends Pacemaker {
     const round = Math.max(ownRound + 1, Math.min(tip, undecidedRound), roundMin);
     // The block needs a parent in the round directly before, and a quorum of parents in its window (safety.md, rule 2).
     if (round > Math.max(top, ownRound) + 1 || round > tip || !this.#dag.supports(round)) return 0;
-    const dueAt = round <= top ? now : this.#origin + (isUrgent ? round - 1 : round) * this.#roundMs;
+    const opensAt = this.#origin + (isUrgent ? round - 1 : round) * this.#roundMs;
+    const dueAt = round <= top ? now : Math.max(opensAt, this.pauseUntil(now, round, undecidedRound));
     if (dueAt <= now) return round;
     this.wakeAt = dueAt;
     return 0;

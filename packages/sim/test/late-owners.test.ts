@@ -1,0 +1,18 @@
+// Progress does not depend on where the owners of slots are, nor on whether the window fits the distances.
+import { scaled } from "@quorate/test-kit";
+import { expect, it } from "vitest";
+import { createRng } from "../src/rng.ts";
+import { runScenario } from "../src/run/run-scenario.ts";
+import { lateOwners } from "../src/scenario/named/late-owners.ts";
+
+it.each([...Array(scaled({ small: 2, all: 8, long: 200 })).keys()])(
+  "the cluster commits at the random distances of seed %i",
+  (seed) => {
+    const rng = createRng(seed);
+    // The two remaining owners lie at the ends of the line.
+    const [left, right, end] = [1, 2, 3].map((step) => 45 * step + rng.integer(15));
+    const scenario = lateOwners([1, 2, 3, 8][seed % 4]!, [0, end!, rng.integer(end!), left!, right!]);
+    const { reasons, verdict } = runScenario(scenario, { seed });
+    expect({ verdict, reasons }).toEqual({ verdict: "held", reasons: [] });
+  },
+);
