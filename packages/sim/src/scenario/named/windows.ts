@@ -2,8 +2,9 @@
 import type { AuthorIndex, Millis } from "@quorate/core";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { FAST_DISK } from "../../world/disk.ts";
 import { defineScenario, equalStakes, regionDelays, type Scenario } from "../scenario.ts";
-import { expectEvents, expectThat } from "./expect.ts";
+import { expectEvents, expectNote, expectThat, when } from "./expect.ts";
 
 const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
 const FIVE_REGIONS = {
@@ -76,6 +77,27 @@ const lateMember = defineScenario({
   ],
 });
 
+const deadline = defineScenario({
+  name: "window-deadline",
+  about: "log time passes a deadline at once, although the members always have blocks that wait for a sync",
+  window: 8,
+  delays: { kind: "constant", ms: 20 },
+  disk: { ...FAST_DISK, syncMs: 15 },
+  workload: NO_CLIENTS,
+  chaosMs: [3000, 3000],
+  script(run) {
+    const { machine } = run.world.replicas[0]!;
+    // The rounds continue for a second after the commands of two writers.
+    for (const member of [0, 1]) run.after(1000, () => run.submit(member, ["SET", `key${member}`, 1, "PX", 300]));
+    run.after(1300, () => {
+      const [since, { nextDeadline }] = [run.now, machine];
+      const isPassed = (): boolean => machine.time >= nextDeadline || !run.open;
+      when(run, isPassed, () => run.note("late", run.now - since));
+    });
+  },
+  check: (run) => expectNote(run, "late", { most: 300 }),
+});
+
 const changes = defineScenario({
   name: "window-changes",
   about: "the operator opens, narrows and closes the window under load, while members restart and lose their disks",
@@ -95,4 +117,4 @@ const changes = defineScenario({
   ],
 });
 
-export const WINDOWS: readonly Scenario[] = [lostBlocks, idle, lateMember, changes];
+export const WINDOWS: readonly Scenario[] = [lostBlocks, idle, lateMember, deadline, changes];
