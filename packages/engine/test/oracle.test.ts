@@ -50,6 +50,28 @@ describe("the engine's log", () => {
     expect(compared.filter(({ changes }) => changes > 0).length).toBeGreaterThan(seeds.length / 5);
   });
 
+  it("agrees with the oracle that a later rider is no vote for a forgotten one", () => {
+    const rider = 3;
+    const block = (round: number, author: number, strongParents: number[], rest?: Partial<BlockSpec>): BlockSpec => ({
+      round,
+      author,
+      strongParents,
+      sameRoundVotes: [],
+      previous: round - 1,
+      hasCommands: author === rider,
+      ...rest,
+    });
+    checkAllViews([
+      ...[0, 1, 2].map((author) => block(1, author, [])),
+      block(2, rider, [0, 1]),
+      block(2, 0, [0, 1], { restarted: true }),
+      ...[1, 2].map((author) => block(2, author, [1, 2])),
+      block(3, rider, [0, 2]),
+      block(3, 0, [0, 2], { sameRoundVotes: [rider] }),
+      block(3, 1, [1, 2, rider]),
+    ]);
+  });
+
   it("agrees with the oracle if a mask of members needs two words", () => {
     // The heavy members stand in both words, so each word matters for a quorum.
     const stakes = Array.from({ length: 34 }, (_, member) => ([0, 31, 32, 33].includes(member) ? 30 : 1));

@@ -109,10 +109,12 @@ export class Oracle {
     return names.map((name) => this.#blocks.get(name.round * 100 + name.author)!);
   }
 
-  /** Whether `block` is the author's block of this round, or follows it in the author's chain. */
+  /** Whether `block` is the author's block of this round, or follows it in the author's chain. Riders form no chain. */
   #continues(block: BlockSpec | undefined, round: number, author: number): boolean {
     if (block?.author !== author) return false;
-    return block.round === round || this.#continues(this.#blocks.get(block.previous * 100 + author), round, author);
+    if (block.round === round) return true;
+    const isRider = author !== this.#memberOf(author);
+    return !isRider && this.#continues(this.#blocks.get(block.previous * 100 + author), round, author);
   }
 
   #at(view: ReadonlySet<BlockSpec>, round: number, author: number): BlockSpec | undefined {
