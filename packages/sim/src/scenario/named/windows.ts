@@ -64,7 +64,7 @@ const lateMember = defineScenario({
     "a member whose blocks are always late, but within the window, loses its slots, and regains them when it is punctual",
   ...FIVE_REGIONS,
   workload: NO_CLIENTS,
-  faults: [{ at: 0, fault: { verb: "slow", member: 0, factor: 1, iterationMs: 0, syncMs: 60, forMs: 4000 } }],
+  faults: [{ at: 0, fault: { verb: "slow", member: 0, factor: 1, iterationMs: 0, syncMs: 75, forMs: 4000 } }],
   chaosMs: [16_500, 16_500],
   script(run) {
     writeEverywhere(run, 4000);
