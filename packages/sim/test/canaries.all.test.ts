@@ -14,7 +14,7 @@ const EARLIER_SEEDS = scaled({ small: 0, all: 0, long: SEEDS_MAX });
  * whose earlier seeds take long and detect nothing.
  */
 const FIRST_SEEDS: Readonly<Record<string, number>> = {
-  "chunk-not-checked": 85,
+  "chunk-not-checked": 4,
   "copy-without-limit": 52,
   "expires-early": 13,
   "false-previous-digest": 78,

@@ -98,7 +98,8 @@ export const TRANSFER_CANARIES: readonly Canary[] = [
   {
     name: "chunk-not-checked",
     about: "a replica writes the chunks of a source without their check",
-    scenario: randomTransferScenario,
+    // A new observer copies small chunks, and a member forges snapshots. Only a few of the random scenarios have all of that.
+    scenario: () => randomTransferScenario(201),
     sabotage: () => replace(StateCopy.prototype, "isChunk", () => true),
     report: /has written a false chunk/,
   },
