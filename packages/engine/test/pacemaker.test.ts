@@ -8,6 +8,7 @@ const INPUTS = {
   roundMin: 0,
   isWriting: false,
   undecidedRound: 1,
+  stalledRound: 1,
   commands: 1,
   isTicking: false,
   isNeeded: true,

@@ -3,7 +3,7 @@ import { scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { createRng } from "../src/rng.ts";
 import { runScenario } from "../src/run/run-scenario.ts";
-import { lateOwners } from "../src/scenario/named/late-owners.ts";
+import { lateOwners, skippedOwners } from "../src/scenario/named/late-owners.ts";
 
 it.each([...Array(scaled({ small: 2, all: 8, long: 200 })).keys()])(
   "the cluster commits at the random distances of seed %i",
@@ -16,3 +16,8 @@ it.each([...Array(scaled({ small: 2, all: 8, long: 200 })).keys()])(
     expect({ verdict, reasons }).toEqual({ verdict: "held", reasons: [] });
   },
 );
+
+it("the cluster commits although its members have begun to skip all slots", () => {
+  const { reasons, verdict } = runScenario(skippedOwners, { seed: 1 });
+  expect({ verdict, reasons }).toEqual({ verdict: "held", reasons: [] });
+});

@@ -53,7 +53,7 @@ export class WindowPacemaker extends Pacemaker {
     // The block needs a parent in the round directly before, and a quorum of parents in its window (safety.md, rule 2).
     if (round > Math.max(top, ownRound) + 1 || round > tip || !this.#dag.supports(round)) return 0;
     const opensAt = this.#origin + (isUrgent ? round - 1 : round) * this.#roundMs;
-    const dueAt = round <= top ? now : Math.max(opensAt, this.pauseUntil(now, round, undecidedRound));
+    const dueAt = round <= top ? now : Math.max(opensAt, this.pauseUntil(now, round, inputs.stalledRound));
     if (dueAt <= now) return round;
     this.wakeAt = dueAt;
     return 0;
