@@ -2,7 +2,7 @@
 //
 // The file is missing until its first record, and outlives the incarnations of the data directory. Each line is a record in hex,
 // and the last line is a checksum.
-import { existsSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, readFileSync, unlinkSync } from "node:fs";
 import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import { fromHex, toHex } from "@quorate/core";
@@ -25,7 +25,7 @@ export class SkipFile {
     const text = onDevice(`read ${path}`, () => readFileSync(path, "latin1"));
     const lines = text.split("\n").slice(0, -2);
     if (text === this.#textOf(lines)) this.records = lines.map(fromHex);
-    else if (isLogLost) onDevice(`remove ${path}`, () => rmSync(path));
+    else if (isLogLost) onDevice(`remove ${path}`, () => unlinkSync(path));
     else
       throw new StorageError(
         "corruption",
