@@ -43,7 +43,7 @@ it("a member that is far from all others advises neither to close their window n
 const anyRegions = fc.array(fc.constantFrom(...REGIONS), { minLength: 3, maxLength: 5 });
 const runs = { numRuns: scaled({ small: 5, all: 40, long: 2000 }) };
 
-it("an operator who follows the advice of any member never returns to an earlier window, despite noise", () => {
+it("explain never advises a window that the cluster has left on its advice, although the round trips vary", () => {
   const anyAsked = fc.array(fc.tuple(fc.nat(), fc.double({ min: 0.97, max: 1.03, noNaN: true })), { minLength: 10 });
   fc.assert(
     fc.property(anyRegions, fc.constantFrom(1, 2, 16, 32), anyAsked, (regions, first, asked) => {

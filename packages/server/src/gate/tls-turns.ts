@@ -5,7 +5,8 @@
 //
 // - Only a few handshakes read in one turn, and only until they have used up the time of a turn. Their addresses take turns.
 // - The length of a handshake is limited, because OpenSSL verifies each signature of a client's chain, even if it trusts none.
-// - After the handshake, each read is diverted below TLS, and its time counts for the owner of the connection, whatever it yields.
+// - After the handshake, the gate takes the encrypted bytes of each read, and measures how long TLS works on them. It charges that
+//   time to the owner of the connection, even if the bytes contain no plain text.
 // - That slows down short requests, so a limited number of busy connections read directly. For these, the time between the events
 //   of their sockets counts. OpenSSL accepts only a few hundred records without an event, so that number bounds the uncounted work.
 // - When an owner has used up its time, all its connections stop reading. They continue in the next turn, except for those at the

@@ -1,4 +1,5 @@
-// The numbers of subscribers of all replicas together, for PUBLISH and PUBSUB. They never decide who gets a message.
+// Keeps the total number of subscribers at all replicas, from which PUBLISH and PUBSUB make their replies. Each replica delivers
+// messages by its own subscriptions, so an outdated total loses no message.
 //
 // The key of each record is a letter, the tenant and a name:
 //
