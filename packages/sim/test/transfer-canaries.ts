@@ -80,7 +80,7 @@ export const TRANSFER_CANARIES: readonly Canary[] = [
     report: /promotion: the learner/,
   },
   {
-    name: "no-window",
+    name: "one-piece-in-flight",
     about: "a follower gets one piece in each round trip",
     scenario: randomTransferScenario,
     sabotage: () => replace(Source.prototype, "windowPieces", 1),
