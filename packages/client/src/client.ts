@@ -14,7 +14,7 @@ import { lastRevision, type Transaction, type TransactionReply, transactionComma
 import { type FollowOptions, follow, type WatchFilter } from "./watch/follow.ts";
 import { merge } from "./watch/merge.ts";
 import { addValues, readState } from "./watch/values.ts";
-import { type ValuedChange, Watch } from "./watch/watch.ts";
+import { OpenWatch, type ValuedChange, type Watch } from "./watch/watch.ts";
 
 /** Options for all calls of a client that `client.with(options)` returns. */
 export interface CallOptions {
@@ -37,6 +37,7 @@ export interface CallOptions {
 /** The outcomes of several commands, in their order. */
 export type OutcomesOf<C extends readonly Command[]> = { -readonly [K in keyof C]: Outcome<ReplyOf<C[K]>> };
 
+/** The keys that `Client.watch` follows, the revision at which it starts, and whether it delivers values. */
 export type WatchOptions = WatchFilter & {
   /** The first revision to deliver. Default: the next one. */
   readonly from?: number;
@@ -53,6 +54,10 @@ export type WatchOptions = WatchFilter & {
   readonly initial?: boolean;
 };
 
+/**
+ * A client of a cluster, from `connect`. It has a method for each command of `cmd`. If a replica fails, the client repeats the
+ * command at another one, and the cluster applies each write only once.
+ */
 export interface Client extends Sent<string> {
   /** A view of the client with the same commands, which return values as bytes instead of text. */
   readonly bytes: Sent<Uint8Array>;
@@ -235,7 +240,7 @@ class ConnectedClient implements Sender {
     const last = (): Promise<number> => client.run(lastRevision);
     const started = from === undefined ? last().then((revision) => revision + 1) : Promise.resolve(from);
     const options = { http, log, filter: filter as WatchFilter, values, signal: all, lastRevision: last };
-    return new Watch(started, {
+    return new OpenWatch(started, {
       state: initial ? readState(client, options.filter) : undefined,
       follow: (first) => this.#follow(first, options),
       stop,

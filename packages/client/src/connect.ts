@@ -13,6 +13,7 @@ import { Replicas } from "./request/replicas.ts";
 import type { RequestSender } from "./request/request-sender.ts";
 import { SingleReplicaSender } from "./request/single-replica-sender.ts";
 
+/** The credentials, the time limits and the fault model of a client. */
 export interface ConnectOptions {
   /** Longest wait for the outcome of a command. Default: 15 s. */
   readonly timeoutMs?: number;

@@ -10,6 +10,7 @@ export interface Condition {
   readonly words: readonly Word[];
 }
 
+/** The operator with which a condition of a transaction compares. */
 type Comparison = "=" | "!=" | "<" | ">";
 
 /** The functions that create the conditions of a transaction. */
@@ -33,6 +34,7 @@ export const check: {
   fence: (key, token) => ({ words: ["FENCE", key, token] }),
 };
 
+/** Conditions and two lists of commands. The cluster checks the conditions and runs one of the lists, all in one atomic step. */
 export interface Transaction<T extends readonly Command[], E extends readonly Command[]> {
   /** The conditions that select between `do` and `else`. Default: no condition. */
   readonly if?: readonly Condition[];
@@ -42,6 +44,7 @@ export interface Transaction<T extends readonly Command[], E extends readonly Co
   readonly else?: E;
 }
 
+/** The result of a transaction. If `held` is true, `replies` are those of `do`, and otherwise those of `else`. */
 export type TransactionReply<T extends readonly Command[], E extends readonly Command[]> =
   | { readonly held: true; readonly replies: RepliesOf<T> }
   | { readonly held: false; readonly replies: RepliesOf<E> };

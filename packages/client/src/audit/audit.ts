@@ -7,12 +7,14 @@ import type { Verifier } from "../receipts/verifier.ts";
 import type { AuditEntry, Trail } from "./entry.ts";
 import { EXPORT_FORMAT, HEAD, verifyAudit } from "./verify.ts";
 
+/** A rule that makes the audit log record the changes of all keys that match a glob pattern. */
 export interface AuditRule {
   readonly pattern: string;
   /** The database to which the rule applies. Default: all databases. */
   readonly database?: number;
 }
 
+/** The start, the direction, the size and the filter of a page of the audit log. */
 export interface ReadOptions {
   /** The number of the first entry to examine. Default: the oldest entry, or the newest with `newestFirst`. */
   readonly cursor?: number;
@@ -23,6 +25,7 @@ export interface ReadOptions {
   readonly match?: string;
 }
 
+/** One page of entries from a trail of the audit log. */
 export interface AuditPage {
   /** The entries of this page. With `match`, a page can be empty even though more pages follow. */
   readonly entries: readonly AuditEntry[];
@@ -30,6 +33,7 @@ export interface AuditPage {
   readonly cursor: number | null;
 }
 
+/** The functions that read, configure and export the audit log. `auditOf` returns them. */
 export interface Audit {
   /** Reads one page of entries from a trail (one of the audit log's sequences of entries), without verifying them. */
   read(trail: Trail, options?: ReadOptions): Promise<AuditPage>;

@@ -1,7 +1,9 @@
 // An entry of the audit log. docs/audit.md explains the fields.
 
+/** One of the audit log's separate sequences of entries. Each has its own numbers and its own size limit. */
 export type Trail = "admin" | "keys" | "refused" | "flushes";
 
+/** One event that the audit log has recorded. */
 export interface AuditEntry {
   readonly trail: Trail;
   /**

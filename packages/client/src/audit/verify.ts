@@ -38,6 +38,7 @@ export const HEAD: Command<TrailHead[]> = read(
   "AUDIT.HEAD",
 );
 
+/** The entries of one trail in an export that has passed `verifyAudit`. */
 export interface VerifiedTrail {
   readonly trail: Trail;
   /**
@@ -48,6 +49,7 @@ export interface VerifiedTrail {
   readonly entries: readonly AuditEntry[];
 }
 
+/** The content of an export of the audit log that has passed `verifyAudit`. */
 export interface VerifiedAudit {
   /** The commit up to which the export is complete. `time` is the log time of that commit. */
   readonly commit: number;

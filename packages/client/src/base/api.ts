@@ -128,6 +128,7 @@ export type Operation =
 // `ChangeStreamEvent` or the `ChangeStreamEnd` as JSON; its id is `next`. Revisions are contiguous: if a change is missing,
 // the stream ends with a code. An idle stream carries a comment at least every 15 s.
 
+/** One change of a key in the stream of a watch. */
 export interface Change {
   readonly revision: number;
   /** The name of the Redis keyspace event: `set`, `del`, `expired`, … */
@@ -142,6 +143,7 @@ export interface Change {
   readonly value?: ChangedValue["value"];
 }
 
+/** The type and the value of a key after a change. */
 export interface ChangedValue {
   /** The type of the key, as the command TYPE reports it, or `none` if the change removed the key. */
   readonly type: string;
@@ -171,6 +173,7 @@ export interface ChangeStreamEnd {
 // WebSocket: `/v1/ws`. A socket answers its commands in order and supports MULTI, EXEC and WATCH. The client chooses the id
 // of each request; the responses repeat it.
 
+/** A message from the client to `/v1/ws`. The client chooses `id`, and the responses repeat it. */
 export type SocketRequest =
   | ({ readonly id: number; readonly kind: "command" } & CommandRequest)
   /**
@@ -190,6 +193,7 @@ export type SocketRequest =
   /** Authenticates the socket. This request exists because browsers cannot send headers with a WebSocket. */
   | { readonly id: number; readonly kind: "auth"; readonly user?: string; readonly secret: string };
 
+/** A message from `/v1/ws`: the answer to a request, or an event of a watch. `id` is that of the request. */
 export type SocketResponse =
   | ({ readonly id: number; readonly kind: "answer" } & Answer)
   | { readonly id: number; readonly kind: "watch"; readonly event: ChangeStreamEvent | ChangeStreamEnd };
@@ -461,6 +465,7 @@ export interface PlanStage {
   readonly failuresLeft: number;
 }
 
+/** A risk of a membership change, or a note on it. `text` explains it for people. */
 export interface PlanRemark {
   readonly kind: "loses-quorum" | "lowers-tolerance" | "no-quorum" | "needs-all" | "two-members";
   readonly members: readonly string[];
@@ -663,6 +668,7 @@ export interface GraphBlock {
   readonly isOrdered: boolean;
 }
 
+/** One round of the block graph, as one replica knows it. */
 export interface GraphRound {
   readonly round: number;
   /** The blocks of the round, indexed by author. An entry is null if that author has no block in the round. */
@@ -694,6 +700,7 @@ export interface CommandList {
   readonly tunnels: Readonly<Record<string, readonly CommandSummary[]>>;
 }
 
+/** The name, the syntax and a one-sentence description of a command. */
 export interface CommandSummary {
   readonly name: string;
   readonly syntax: string;
@@ -811,6 +818,7 @@ export type VoteState = "open" | "approved" | "failed" | "rejected" | "expired" 
 /** The support that a vote needs to pass: either a named share of the total weight of its voters, or an absolute weight. */
 export type VoteThreshold = "majority" | "twothirds" | "all" | number;
 
+/** The subject, the rule and the current count of a vote, as lists of votes show it. */
 export interface VoteSummary {
   readonly id: number;
   readonly state: VoteState;
@@ -886,6 +894,7 @@ export interface EpochsReport {
   readonly logTime: number;
 }
 
+/** One observer in the list of members, as the reporting replica sees it. */
 export interface ObserverReport {
   readonly name: string;
   /** The observers that supply this observer with commits. If the list is empty, the members supply it. */

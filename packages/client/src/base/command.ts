@@ -6,6 +6,10 @@ import { QuorateError } from "./errors.ts";
 /** A key, value or argument. Text is sent as UTF-8, a number as its decimal digits. */
 export type Word = string | number | bigint | Uint8Array;
 
+/**
+ * A command that is not sent yet, with the result type `R`. `cmd` builds commands, and `Client.run`, `pipeline` and
+ * `transaction` send them.
+ */
 export interface Command<R = unknown> {
   readonly words: readonly Word[];
   /**
@@ -21,6 +25,7 @@ export interface Command<R = unknown> {
   readonly waitMs?: number;
 }
 
+/** The result type of a command: `ReplyOf<Command<number>>` is `number`. */
 export type ReplyOf<C> = C extends Command<infer R> ? R : never;
 
 /** The replies of several commands, in their order. */

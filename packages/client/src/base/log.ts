@@ -1,5 +1,6 @@
 // Events that the client reports to the `log` option.
 
+/** An event inside the client, such as a failed replica or a new session. The option `log` of `connect` receives it. */
 export type ClientEvent =
   /** A request to a replica failed. The client tries others first until `retryInMs` has passed. */
   | { readonly kind: "replica-failed"; readonly url: string; readonly reason: string; readonly retryInMs: number }
@@ -16,4 +17,5 @@ export type ClientEvent =
   /** A lease could not be extended. The client tries again. */
   | { readonly kind: "extend-failed"; readonly name: string; readonly reason: string };
 
+/** The function that receives the events of a client, for the option `log` of `connect`. */
 export type Log = (event: ClientEvent) => void;

@@ -6,6 +6,7 @@ import { CommittedError, ReplyError } from "./errors.ts";
 /** Any reply, as `command()` returns it. */
 export type Value = string | number | bigint | boolean | null | Uint8Array | Value[] | Map<Value, Value> | Error;
 
+/** A function that converts a reply of the HTTP API to a result. It throws a `ReplyError` if the reply has another form. */
 export type Decode<R> = (reply: JsonReply) => R;
 
 export const nothing: Decode<void> = () => undefined;

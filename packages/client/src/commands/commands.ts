@@ -12,6 +12,7 @@ import { SetCommands } from "./set-commands.ts";
 import { SortedSetCommands } from "./sorted-set-commands.ts";
 import { StringCommands } from "./string-commands.ts";
 
+/** The functions that build commands without sending them, as `cmd` has them. `V` is the type of stored values in replies. */
 export interface Commands<V>
   extends KeyCommands<V>,
     StringCommands<V>,
@@ -27,6 +28,7 @@ export interface Commands<V>
   query(...words: Word[]): Command<Value>;
 }
 
+/** Turns a function that builds a command into one that sends the command and resolves with its result. */
 export type Sending<F> = F extends (...args: infer A) => Command<infer R> ? (...args: A) => Promise<R> : never;
 
 /**

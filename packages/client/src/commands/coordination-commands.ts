@@ -3,6 +3,7 @@ import { type Command, read, type Word, write } from "../base/command.ts";
 import { type Decode, flag, integer, list, nothing, orNull, text, tuple } from "../base/reply.ts";
 import { Family, option } from "./family.ts";
 
+/** The answer of a rate limiter to `takeRate`. */
 export interface RateResult {
   readonly allowed: boolean;
   /** How much of the rate limit is left in the current time window. */
@@ -13,6 +14,7 @@ export interface RateResult {
   readonly resetMs: number;
 }
 
+/** A current holder of a lease, with its fencing token. */
 export interface Holder {
   readonly owner: string;
   readonly token: number;
@@ -20,11 +22,13 @@ export interface Holder {
   readonly leftMs: number;
 }
 
+/** The current holders of a lease, and the number of clients that wait for it. */
 export interface Holders {
   readonly holders: readonly Holder[];
   readonly waiting: number;
 }
 
+/** The commands with which programs coordinate, such as rate limits, timers and queries of leases. */
 export class CoordinationCommands<V> extends Family<V> {
   /**
    * Asks the rate limiter at `key` for `count` units (default: 1). The limiter allows `limit` units per `windowMs`. The result

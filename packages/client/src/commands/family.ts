@@ -2,6 +2,7 @@
 import type { Word } from "../base/command.ts";
 import { type Decode, orNull } from "../base/reply.ts";
 
+/** The base of each group of commands. `V` is the type of stored values in replies: text or bytes. */
 export class Family<V> {
   protected readonly value: Decode<V>;
   protected readonly maybe: Decode<V | null>;
@@ -28,6 +29,7 @@ export function when(name: string, wanted: boolean | undefined): Word[] {
   return wanted === true ? [name] : [];
 }
 
+/** The filter and the page size of a scan. */
 export interface ScanOptions {
   /** A glob pattern that the results must match, such as `user:*`. */
   readonly match?: string;

@@ -11,6 +11,7 @@ export interface FieldPage<V> {
 
 const counted = (fields: readonly Word[]): readonly Word[] => ["FIELDS", fields.length, ...fields];
 
+/** The commands for hashes, which map fields to values. */
 export class HashCommands<V> extends Family<V> {
   /** Returns the value of a field, or null if the field is missing. */
   hget(key: Word, field: Word): Command<V | null> {

@@ -3,6 +3,7 @@ import { type Command, read, type Sender, type Word, write } from "../base/comma
 import { done, orNull, text } from "../base/reply.ts";
 import { type SetOptions, setWords } from "./string-commands.ts";
 
+/** The commands that store JSON as the text of a string key. For documents with paths, use `@quorate/client/search`. */
 export interface JsonCommands {
   /** Reads a value and parses it as JSON. Returns null if the key is missing. The result is not checked against the type `T`. */
   get<T>(key: Word): Command<T | null>;

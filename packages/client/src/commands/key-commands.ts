@@ -9,6 +9,7 @@ export interface KeyPage {
   readonly keys: string[];
 }
 
+/** The commands for keys of any type, such as removal and expiry. */
 export class KeyCommands<V> extends Family<V> {
   /** Removes keys. Returns the number of removed keys. */
   del(...keys: Word[]): Command<number> {

@@ -3,6 +3,7 @@ import { type Command, read, write } from "../base/command.ts";
 import { integer, nothing, record } from "../base/reply.ts";
 import { Family } from "./family.ts";
 
+/** The feature level that the cluster runs, and the levels that its members support. */
 export interface Levels {
   readonly level: number;
   /** The highest feature level that all members support. */
@@ -11,6 +12,7 @@ export interface Levels {
   readonly members: Readonly<Record<string, number>>;
 }
 
+/** The commands for the feature level of the cluster, which an upgrade raises. */
 export class LevelCommands<V> extends Family<V> {
   level(): Command<Levels> {
     return read((reply) => {

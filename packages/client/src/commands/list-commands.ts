@@ -3,8 +3,10 @@ import { type Command, read, type Word, write } from "../base/command.ts";
 import { type Decode, integer, list, nothing, orNull, text, tuple } from "../base/reply.ts";
 import { Family } from "./family.ts";
 
+/** An end of a list: `LEFT` is the head, and `RIGHT` is the tail. */
 type End = "LEFT" | "RIGHT";
 
+/** The time limit of a call that waits. */
 export interface WaitOptions {
   /** Longest wait for an element. Default: no limit. */
   readonly waitMs?: number;
@@ -16,6 +18,7 @@ export interface Popped<V> {
   readonly value: V;
 }
 
+/** The commands for lists, which also serve as queues. */
 export class ListCommands<V> extends Family<V> {
   readonly #popped = orNull((reply): Popped<V> => {
     const [key, value] = tuple(reply, 2);

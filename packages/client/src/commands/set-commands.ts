@@ -3,6 +3,7 @@ import { type Command, read, type Word, write } from "../base/command.ts";
 import { flag, integer, list } from "../base/reply.ts";
 import { Family } from "./family.ts";
 
+/** The commands for sets, whose members are unique and have no order. */
 export class SetCommands<V> extends Family<V> {
   /** Adds members to a set. Returns the number of new members. */
   sadd(key: Word, ...members: Word[]): Command<number> {

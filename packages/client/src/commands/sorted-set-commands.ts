@@ -3,11 +3,13 @@ import { type Command, read, type Word, write } from "../base/command.ts";
 import { type Decode, float, integer, list, orNull, pairs } from "../base/reply.ts";
 import { type Entries, Family, flat, when } from "./family.ts";
 
+/** A member of a sorted set with its score. */
 export interface Scored<V> {
   readonly member: V;
   readonly score: number;
 }
 
+/** The conditions under which `zadd` adds or updates members. */
 export interface ZaddOptions {
   /** Whether to add only new members, and leave the scores of existing members unchanged. */
   readonly ifMissing?: boolean;
@@ -19,6 +21,7 @@ export interface ZaddOptions {
   readonly countChanged?: boolean;
 }
 
+/** The meaning of the bounds of a range in a sorted set, its direction, and the part of it to return. */
 export interface ZrangeOptions {
   /** How `start` and `stop` are interpreted: as scores, or as members in lexicographic order. Default: as ranks. */
   readonly by?: "score" | "lex";
@@ -26,6 +29,7 @@ export interface ZrangeOptions {
   readonly limit?: { readonly offset: number; readonly count: number };
 }
 
+/** The commands for sorted sets, whose members are ordered by a score. */
 export class SortedSetCommands<V> extends Family<V> {
   readonly #scored: Decode<Scored<V>[]> = (reply) =>
     pairs(this.value, float)(reply).map(([member, score]) => ({ member, score }));

@@ -3,6 +3,7 @@ import { type Command, read, type Word, write } from "../base/command.ts";
 import { done, flag, float, integer, list, nothing } from "../base/reply.ts";
 import { type Entries, Family, flat, option, when } from "./family.ts";
 
+/** The condition under which `set` stores a value, and the expiry of the key. */
 export interface SetOptions extends Lifetime {
   /** Only set a missing key. */
   readonly ifMissing?: boolean;
@@ -12,12 +13,14 @@ export interface SetOptions extends Lifetime {
   readonly keepTtl?: boolean;
 }
 
+/** The expiry of a key, as a duration or as a point in time. */
 interface Lifetime {
   /** The time to live of the key, measured in log time, the clock of the cluster. */
   readonly ttlMs?: number;
   readonly expireAt?: Date;
 }
 
+/** The commands for keys with a single value, including counters. */
 export class StringCommands<V> extends Family<V> {
   /** Returns the value of a key, or null if the key is missing. */
   get(key: Word): Command<V | null> {

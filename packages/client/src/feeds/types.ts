@@ -4,6 +4,7 @@ import type { Word } from "../base/command.ts";
 /** Text, or bytes that are not UTF-8. */
 type Bytes = string | Uint8Array;
 
+/** The keys that a new feed covers, and the limits of its stream. */
 export interface FeedOptions {
   /** The prefix of the keys whose changes the feed records. An empty prefix covers all keys. */
   readonly prefix: Word;
@@ -20,6 +21,7 @@ export interface FeedOptions {
   readonly ttl?: boolean;
 }
 
+/** The options and the current state of a feed. */
 export interface FeedInfo extends Required<FeedOptions> {
   readonly name: string;
   readonly prefix: Bytes;
@@ -62,6 +64,7 @@ export interface FeedChange {
   readonly args: readonly Bytes[];
 }
 
+/** The position and the size of a read from a feed. */
 export interface FeedReadOptions {
   /**
    * The position in the feed after which to read, as an earlier page has returned it. By default, the read begins at the feed's
@@ -74,6 +77,7 @@ export interface FeedReadOptions {
   readonly waitMs?: number;
 }
 
+/** The result of one read from a feed: whole transactions, and the position for the next read. */
 export interface FeedPage {
   readonly transactions: readonly (readonly FeedChange[])[];
   /**
@@ -83,6 +87,7 @@ export interface FeedPage {
   readonly position: string;
 }
 
+/** The functions that manage and read feeds, which record the changes of keys in a stream. `feedsOf` returns them. */
 export interface Feeds {
   create(name: string, options: FeedOptions): Promise<void>;
   info(name: string): Promise<FeedInfo>;

@@ -6,6 +6,7 @@ import { signedBytes } from "../request/signed-command.ts";
 import { toHex } from "../votes/signature.ts";
 import type { UserKey } from "./user-key.ts";
 
+/** The user as which `keyUser` acts, and the key with which it signs. */
 export interface KeyUserOptions {
   readonly user: string;
   readonly key: Pick<UserKey, "sign">;

@@ -7,8 +7,16 @@ import { LeaseError, QuorateError } from "../base/errors.ts";
 import { type Decode, integer, nothing, orNull, tuple } from "../base/reply.ts";
 import { cmd } from "../commands/commands.ts";
 import type { Watch } from "../watch/watch.ts";
-import { Lease, type LeaseClient, type LeaseContext, type LeaseKind, type LeaseTerms } from "./lease.ts";
+import {
+  GrantedLease,
+  type Lease,
+  type LeaseClient,
+  type LeaseContext,
+  type LeaseKind,
+  type LeaseTerms,
+} from "./lease.ts";
 
+/** The duration of a lock, a permit or an office, and how long the client waits for it. */
 export interface LeaseOptions {
   /** The duration of the lease. It expires after this time unless it is extended. Default: 30 s. */
   readonly leaseMs?: number;
@@ -126,7 +134,7 @@ async function requestLease(
   // Start the stopwatch before sending the request, because the lease cannot begin earlier than that.
   const since = new Stopwatch();
   const token = await client.run(command);
-  return token === null ? undefined : new Lease({ ...terms, token }, since, { client, log });
+  return token === null ? undefined : new GrantedLease({ ...terms, token }, since, { client, log });
 }
 
 async function isFreeOrOwn({ kind, name, owner }: LeaseTerms, client: LeaseClient): Promise<boolean> {

@@ -39,7 +39,8 @@ export interface LeaseContext {
   readonly log: Log;
 }
 
-export class Lease {
+/** A lock, a permit of a semaphore or an elected office that this client holds for a limited time. */
+export interface Lease {
   readonly name: string;
   /** The name of the holder, which other clients can read. */
   readonly owner: string;
@@ -50,6 +51,27 @@ export class Lease {
   readonly token: number;
   /** The commands of the client, guarded by this lease. The cluster rejects their writes (`FENCED`) if the lease has ended. */
   readonly fenced: Sent<string> & Sender & { readonly json: SentJson };
+  /**
+   * A signal that is aborted when the lease is released or may have expired, and always before another client can hold the lease.
+   */
+  readonly signal: AbortSignal;
+  /** The remaining time for which the lease is certainly held. */
+  readonly leftMs: number;
+  /** Whether the lease is certainly held now. */
+  readonly held: boolean;
+  /** Extends the lease to `leaseMs` from now. Never shortens it. Default: the time that was requested at first. */
+  extend(leaseMs?: number): Promise<void>;
+  /** Releases the lease. Returns false if it had already ended. */
+  release(): Promise<boolean>;
+  /** Runs a command as the lease's holder. A write carries the fencing token, so the cluster rejects it if the lease has ended. */
+  run<R>(command: Command<R>): Promise<R>;
+}
+
+export class GrantedLease implements Lease {
+  readonly name: string;
+  readonly owner: string;
+  readonly token: number;
+  readonly fenced: Lease["fenced"];
   readonly #terms: LeaseTerms;
   readonly #client: LeaseClient;
   readonly #log: Log;
@@ -77,14 +99,10 @@ export class Lease {
     if (terms.autoExtend) this.#scheduleExtension(terms.leaseMs / 3);
   }
 
-  /**
-   * A signal that is aborted when the lease is released or may have expired, and always before another client can hold the lease.
-   */
   get signal(): AbortSignal {
     return this.#end.signal;
   }
 
-  /** The remaining time for which the lease is certainly held. */
   get leftMs(): number {
     return this.#end.signal.aborted ? 0 : Math.max(0, this.#safeMs - this.#since.elapsedMs);
   }
@@ -93,7 +111,6 @@ export class Lease {
     return this.leftMs > 0;
   }
 
-  /** Extends the lease to `leaseMs` from now. Never shortens it. Default: the time that was requested at first. */
   async extend(leaseMs: number = this.#terms.leaseMs): Promise<void> {
     this.#assertHeld();
     const since = new Stopwatch();
@@ -108,7 +125,6 @@ export class Lease {
     this.#scheduleExpiry();
   }
 
-  /** Releases the lease. Returns false if it had already ended. */
   async release(): Promise<boolean> {
     this.#lose(new LeaseError("RELEASED", `${this.name} was released`));
     try {
@@ -123,7 +139,6 @@ export class Lease {
     }
   }
 
-  /** Runs a command as the lease's holder. A write carries the fencing token, so the cluster rejects it if the lease has ended. */
   async run<R>(command: Command<R>): Promise<R> {
     this.#assertHeld();
     if (command.kind === "read") return await this.#client.run(command);

@@ -20,6 +20,7 @@ interface Shared {
   readonly signal?: AbortSignal;
 }
 
+/** A verified receipt, and the entry that it proves. */
 export interface Proven {
   readonly entry: Entry;
   /** The receipt in base64. It is self-contained, so a new verifier accepts it without a connection. */
@@ -37,6 +38,7 @@ export class ProvenRejection extends RejectedError {
   }
 }
 
+/** The functions that run commands with receipts, which prove a command to a third party. `receiptsOf` returns them. */
 export interface Receipts {
   /**
    * Runs a command once, and verifies its receipt. If no replica supplies a valid one in time, it throws a `QuorateError` with the

@@ -14,6 +14,7 @@ import { fromBase64, toBase64 } from "../base/command.ts";
 import { QuorateError } from "../base/errors.ts";
 import { type Entry, readEntry } from "./entry.ts";
 
+/** Further conditions that a receipt must meet. */
 export interface VerifyOptions {
   /**
    * The oldest epoch whose signatures are accepted. Use it if the keys of earlier members may have been stolen since. A thief
@@ -23,6 +24,7 @@ export interface VerifyOptions {
   readonly epochMin?: number;
 }
 
+/** An object that checks receipts against the genesis of a cluster, without a connection. `createVerifier` returns it. */
 export interface Verifier {
   /** The newest epoch that this verifier has checked. */
   readonly epoch: number;

@@ -2,6 +2,7 @@
 import { type Command, read, type Word, write } from "../base/command.ts";
 import { done, float, integer, list, orNull, text } from "../base/reply.ts";
 
+/** The functions that build commands for JSON documents, without sending them. */
 export interface DocumentCommands {
   /** Returns the whole JSON document at a key, or null if the key is missing. The result is not checked against the type `T`. */
   get<T>(key: Word): Command<T | null>;
@@ -38,6 +39,7 @@ const parsed = <T>() => orNull((reply) => JSON.parse(text(reply)) as T);
 const CONDITIONS = { new: "NX", existing: "XX" } as const;
 
 // `write` refuses undefined, which has no JSON.
+/** Builds commands for JSON documents, for pipelines and transactions. To send a single command, use `documentsOf`. */
 export const documentCmd: DocumentCommands = {
   get: <T>(key: Word) => read(parsed<T>(), "JSON.GET", key),
   select: <T>(key: Word, path: string) => read(parsed<T[]>(), "JSON.GET", key, path),

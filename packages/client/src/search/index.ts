@@ -16,12 +16,14 @@ export type {
   SearchResult,
 } from "./types.ts";
 
+/** Turns functions that build commands into functions that send the commands and resolve with their results. */
 type Sent<Commands> = {
   readonly [Name in keyof Commands]: Commands[Name] extends (...args: infer Args) => Command<infer Result>
     ? (...args: Args) => Promise<Result>
     : never;
 };
 
+/** The functions that read and write JSON documents. `documentsOf` returns them. */
 export interface Documents extends Sent<Omit<DocumentCommands, "get" | "select">> {
   /** Returns the whole JSON document at a key, or null if the key is missing. The result is not checked against the type `T`. */
   get<T>(key: string): Promise<T | null>;
@@ -29,6 +31,7 @@ export interface Documents extends Sent<Omit<DocumentCommands, "get" | "select">
   select<T>(key: string, path: string): Promise<T[] | null>;
 }
 
+/** The functions that manage and query search indexes. `searchOf` returns them. */
 export type Search = Sent<SearchCommands>;
 
 function sent(client: Sender, commands: object): unknown {

@@ -13,6 +13,7 @@ import type {
   SearchResult,
 } from "./types.ts";
 
+/** The functions that build commands for search indexes, without sending them. */
 export interface SearchCommands {
   createIndex(name: string, options: IndexOptions): Command<void>;
   dropIndex(name: string, options?: { readonly deleteKeys?: boolean }): Command<void>;
@@ -148,6 +149,7 @@ function indexInfo(reply: JsonReply): IndexInfo {
   };
 }
 
+/** Builds commands for search indexes, for `Client.run` and pipelines. `searchOf` returns functions that also send them. */
 export const searchCmd: SearchCommands = {
   createIndex: (name, options) => write(nothing, "FT.CREATE", name, ...indexWords(options)),
   dropIndex: (name, { deleteKeys } = {}) => write(nothing, "FT.DROPINDEX", name, ...when("DD", deleteKeys)),

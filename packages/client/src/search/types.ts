@@ -1,5 +1,6 @@
 import type { Word } from "../base/command.ts";
 
+/** The options that a field of a search index has with any type. */
 interface CommonOptions {
   /**
    * The source of the indexed value: a field of a hash, or a path in a document. Default: the name of the index field, or
@@ -10,6 +11,7 @@ interface CommonOptions {
   readonly indexMissing?: boolean;
 }
 
+/** The type of one field of a search index, with the options for this type. */
 export type FieldOptions = CommonOptions &
   (
     | { readonly type: "text"; readonly weight?: number; readonly noStem?: boolean; readonly sortable?: boolean }
@@ -24,6 +26,7 @@ export type FieldOptions = CommonOptions &
     | { readonly type: "vector"; readonly dimensions: number; readonly metric: "cosine" | "l2" | "ip" }
   );
 
+/** The keys that a new search index covers, and the fields that it indexes. */
 export interface IndexOptions {
   readonly on: "hash" | "json";
   /** The prefixes of the keys that the index covers. Default: all keys. */
@@ -34,6 +37,7 @@ export interface IndexOptions {
   readonly fields: Readonly<Record<string, FieldOptions>>;
 }
 
+/** The definition, the size and the progress of a search index. */
 export interface IndexInfo {
   readonly name: string;
   readonly on: "hash" | "json";
@@ -49,6 +53,7 @@ export interface IndexInfo {
   readonly failures: readonly { readonly key: string; readonly error: string }[];
 }
 
+/** The parameters of a query, and the order, the page and the fields of its hits. */
 export interface SearchOptions {
   /** The values of `$name` in the query. Convert a vector with `vectorBytes`. */
   readonly parameters?: Readonly<Record<string, Word>>;
@@ -71,12 +76,14 @@ export interface SearchOptions {
 /** The fields of a search hit or of an aggregation row, by name. Values that are not UTF-8, such as vectors, are bytes. */
 export type Row = Readonly<Record<string, string | Uint8Array | readonly string[] | null>>;
 
+/** One key that matches a query, with its score and the requested fields. */
 export interface Hit {
   readonly key: string;
   readonly score: number;
   readonly fields: Row;
 }
 
+/** One page of the keys that match a query. */
 export interface SearchResult {
   /** The number of all matches, not only of those on this page. */
   readonly total: number;
@@ -85,6 +92,7 @@ export interface SearchResult {
   readonly isComplete: boolean;
 }
 
+/** One stage of an aggregation. Each stage gets the rows that the previous stage has produced. */
 export type AggregateStep =
   | { readonly load: readonly string[] }
   /**

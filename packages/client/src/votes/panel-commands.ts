@@ -24,6 +24,7 @@ function panel(reply: JsonReply): Panel {
   };
 }
 
+/** The functions that build commands for panels, which are the groups of voters, without sending them. */
 export interface PanelCommands {
   /** Creates a panel, or replaces its voters. Returns its revision. */
   setPanel(name: string, options: PanelOptions): Command<number>;
@@ -43,6 +44,7 @@ export interface PanelCommands {
   revoke(name: string): Command<boolean>;
 }
 
+/** Builds commands for panels, for example to attach them to a vote. To send a single command, use `votesOf`. */
 export const panelCmd: PanelCommands = {
   setPanel(name, { voters, self }) {
     const words = Array.isArray(voters) ? voters : Object.entries(voters).map((entry) => entry.join("="));

@@ -3,11 +3,13 @@ import type { VoteState, VoteSummary, VoteThreshold, VoteWith } from "../base/ap
 import type { Command } from "../base/command.ts";
 
 export type { VoteState, VoteSummary };
+/** The support that a vote needs to pass. */
 export type Threshold = VoteThreshold;
 
 /** A value from the cluster: a string if its bytes are valid UTF-8, otherwise the raw bytes. */
 export type Bytes = string | Uint8Array;
 
+/** A vote with its terms, its state and its result. */
 export type Vote = VoteWith<Bytes> & {
   /** The result of a median vote as numbers. Null for other rules, and while there is no result. */
   readonly median: readonly number[] | null;
@@ -16,6 +18,7 @@ export type Vote = VoteWith<Bytes> & {
 /** The value of a ballot: true or false for the rule `approve`, any value for `agree`, and a number or a vector for `median`. */
 export type BallotValue = boolean | Bytes | number | Iterable<number>;
 
+/** One voter of a vote, with its weight and the value that it has cast. */
 export interface Ballot {
   readonly voter: string;
   readonly weight: number;
@@ -24,6 +27,7 @@ export interface Ballot {
   readonly signature: string | null;
 }
 
+/** The voters of a panel, and whether the panel governs itself. */
 export interface PanelOptions {
   /**
    * The voters of the panel: a list in which each has the weight 1, or a weight for each voter. A voter is a user name, or a
@@ -34,6 +38,7 @@ export interface PanelOptions {
   readonly self?: Threshold | undefined;
 }
 
+/** The permissions with which the votes of a panel run their commands, and the conditions for such votes. */
 export interface Grant {
   /** The minimum threshold that the panel's votes must have. */
   readonly threshold: Threshold;
@@ -46,6 +51,7 @@ export interface Grant {
   readonly rules: readonly string[];
 }
 
+/** A named group of voters. `Votes.voters` lists them. */
 export interface Panel {
   readonly revision: number;
   readonly owner: string;
@@ -57,6 +63,7 @@ export interface Panel {
   readonly grant: Grant | null;
 }
 
+/** The terms of a new vote: its panel, its subject, its duration and its rule. */
 export type OpenOptions = {
   readonly panel: string;
   readonly subject: string;

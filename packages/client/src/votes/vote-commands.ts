@@ -39,6 +39,7 @@ function branch(keyword: string, commands: OpenOptions["onApproval"] = []): Word
   return commands.length === 0 ? [] : [keyword, ...commands.flatMap(({ words }) => [words.length, ...words])];
 }
 
+/** The functions that build commands for votes, without sending them. */
 export interface VoteCommands {
   /** Opens a vote, and returns its id. */
   open(options: OpenOptions): Command<number>;
@@ -57,6 +58,7 @@ export interface VoteCommands {
   list(options?: { readonly open?: boolean | undefined; readonly before?: number | undefined }): Command<VoteSummary[]>;
 }
 
+/** Builds commands for votes, for example to attach them to another vote. To send a single command, use `votesOf`. */
 export const voteCmd: VoteCommands = {
   open(options) {
     const rule =

@@ -9,8 +9,10 @@ import { signBallot, type VoterKey } from "./signature.ts";
 import type { BallotValue, Vote, VoteState } from "./types.ts";
 import { ballotWord, type VoteCommands, voteCmd } from "./vote-commands.ts";
 
+/** Turns functions that build commands into functions that send the commands and resolve with their results. */
 type Sent<Commands> = { readonly [Name in keyof Commands]: Sending<Commands[Name]> };
 
+/** The functions that manage panels, open votes, cast ballots and wait for results. `votesOf` returns them. */
 export interface Votes extends Sent<PanelCommands>, Sent<VoteCommands> {
   /**
    * Signs a ballot with `key`, and casts it. The signature is valid only for the vote exactly as `vote` describes it. So read the

@@ -4,6 +4,7 @@ import type { ChangeStreamEvent, Change as JsonChange } from "../base/api.ts";
 import { fromJsonWord } from "../base/command.ts";
 import { type KeyValue, keyValue } from "./values.ts";
 
+/** One change of a key that a watch delivers. */
 export interface Change {
   readonly revision: number;
   /** The name of the Redis keyspace event: `set`, `del`, `expired`, …; `current` for the state at the start of the watch. */
@@ -29,10 +30,23 @@ interface WatchSources {
   readonly signal: AbortSignal | undefined;
 }
 
-export class Watch<C extends Change = Change> implements AsyncIterableIterator<C> {
+/** The changes of keys, in order and without gaps. Read them with `for await`; leaving the loop ends the watch. */
+export interface Watch<C extends Change = Change> extends AsyncIterableIterator<C> {
   /** A promise of the first watched revision. Once it has resolved, the watch reports all later writes. */
   readonly started: Promise<number>;
   /** A promise that resolves when the caller's loop has processed the initial state, or when the watch has ended. */
+  readonly loaded: Promise<void>;
+  /**
+   * The revision to pass as `from` to a new watch that continues this one. It is 0 until this watch has started and has delivered
+   * its initial state.
+   */
+  readonly resumeFrom: number;
+  /** Ends the watch. */
+  return(): Promise<IteratorResult<C>>;
+}
+
+export class OpenWatch<C extends Change = Change> implements Watch<C> {
+  readonly started: Promise<number>;
   readonly loaded: Promise<void>;
   readonly #stop: AbortController;
   readonly #signal: AbortSignal | undefined;
@@ -52,10 +66,6 @@ export class Watch<C extends Change = Change> implements AsyncIterableIterator<C
     this.#changes = this.#run(sources) as AsyncGenerator<C>;
   }
 
-  /**
-   * The revision to pass as `from` to a new watch that continues this one. It is 0 until this watch has started and has delivered
-   * its initial state.
-   */
   get resumeFrom(): number {
     return this.#resumeFrom;
   }
