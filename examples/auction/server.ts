@@ -1,10 +1,10 @@
 // The HTTP server of the application, in front of one replica. It has no state of its own, so clients can use any of them.
 import { once } from "node:events";
 import { createServer, type IncomingMessage, type Server } from "node:http";
-import { CallError, call, type RunningReplica, type Value } from "quorate";
+import { CallError, call, type Replica, type Value } from "quorate";
 
 /** Serves `GET /ITEM` and `POST /ITEM?bidder=NAME&amount=N` on a free port. */
-export async function serve(replica: RunningReplica): Promise<Server> {
+export async function serve(replica: Replica): Promise<Server> {
   const server = createServer((request, response) => {
     void answer(replica, request)
       .catch((error: unknown) => ({ status: 500, body: { message: String(error) } }))
@@ -17,7 +17,7 @@ export async function serve(replica: RunningReplica): Promise<Server> {
 }
 
 async function answer(
-  replica: RunningReplica,
+  replica: Replica,
   { method, url = "/" }: IncomingMessage,
 ): Promise<{ readonly status: number; readonly body: unknown }> {
   const { pathname, searchParams } = new URL(url, "http://auction");

@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { setTimeout as pause } from "node:timers/promises";
 import { machineWorkload, randomScenario, runScenario } from "@quorate/sim";
-import { call, createLocalCluster, openServers } from "quorate";
+import { call, createLocalCluster } from "quorate";
+import { openServers } from "quorate/service";
 import { heartbeats } from "./exercise.ts";
 import { presence, presenceModule } from "./presence.ts";
 

@@ -14,7 +14,7 @@ import {
   type Service,
   showCertificate,
   tlsOptions,
-} from "@quorate/server";
+} from "quorate/service";
 
 export const { presenceModule } = await importCounted<typeof import("./module.ts")>(
   new URL("module.ts", import.meta.url),

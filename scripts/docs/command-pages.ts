@@ -1,6 +1,6 @@
 // The pages of the command reference: one for the kernel, one for each service with a module, and one for internal commands.
 import { BUILT_IN_MODULES, type CommandFamily, commandReference } from "@quorate/machine";
-import { SERVICES } from "quorate";
+import { SERVICES } from "quorate/internals";
 
 const GENERATED =
   "Generated from the command definitions by `npm run docs`. The tests run all examples; the output is that of `redis-cli`.";

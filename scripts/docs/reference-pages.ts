@@ -2,7 +2,7 @@
 import { ALLOCATED_BYTES_MIN, VALUE_BYTES_MAX } from "@quorate/core";
 import { DEFAULT_CONFIG } from "@quorate/machine";
 import { errorWords } from "@quorate/machine/internals";
-import { SERVICES } from "quorate";
+import { SERVICES } from "quorate/internals";
 import { BALLOT_BYTES_MAX } from "../../packages/machine/src/features/votes/ballots.ts";
 import { NUMBERS_MAX } from "../../packages/machine/src/features/votes/median.ts";
 import { COMMANDS_BYTES_MAX, SUBJECT_BYTES_MAX } from "../../packages/machine/src/features/votes/open.ts";

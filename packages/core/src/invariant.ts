@@ -1,6 +1,7 @@
 // Assertions. A failed assertion is a bug in this program, never the fault of a peer: the replica halts with the assertion's
 // message.
 
+/** The error for a defect in Quorate or in a module, such as a command that is not deterministic. */
 export class InvariantError extends Error {
   override readonly name: string = "InvariantError";
 }

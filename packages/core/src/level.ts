@@ -1,6 +1,7 @@
 // Feature levels. The level of a cluster is part of its state, and selects the behaviour and the formats of all replicas. So
 // replicas of two releases give the same results. docs/contributing/releases.md says how to add a level.
 
+/** A feature level: the version of the replicated behaviour and of the formats that a cluster runs, from 1. */
 export type Level = number;
 
 /** The highest feature level that this build supports. */

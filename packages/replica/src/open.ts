@@ -10,13 +10,13 @@ export {
   type JoinOptions,
   requestJoin,
 } from "./members/join.ts";
-export { type OpenedReplica, openReplica, type ReplicaOptions } from "./replica.ts";
+export { type OpenedReplica, openReplica, type ReplicaOptions, type ReplicaSettings } from "./replica.ts";
 export { openSurvivor, type Survivor } from "./survivor.ts";
 export { createMetrics, type Metrics } from "./telemetry/metrics.ts";
 export { peersByName } from "./transport/facts.ts";
 export { InquiryError } from "./transport/inquiry.ts";
 export { JoinSecret, type SecretServer } from "./transport/join-secret.ts";
 export { TransportError } from "./transport/listener.ts";
-export { createMemoryHub, type MemoryHub } from "./transport/memory-hub.ts";
+export { createMemoryHub, type Links, type MemoryHub } from "./transport/memory-hub.ts";
 export { inquireWithSecret, listenWithSecret } from "./transport/secret-inquiries.ts";
 export { createTlsTransport, type TlsTransport } from "./transport/tls-transport.ts";

@@ -4,8 +4,8 @@ import { type ByteString, bytesOf, type Reply, textOf, utf8 } from "@quorate/mac
 import { Connection } from "./connection/connection.ts";
 import type { RunOptions } from "./connection/entry.ts";
 import { failureOf, partsOf } from "./failure.ts";
-import type { Submission } from "./replica-api.ts";
-import type { RunningReplica } from "./running-replica.ts";
+import type { Replica } from "./replica.ts";
+import { assertRunning } from "./running-replica.ts";
 
 /** A word of a command. Strings are sent as UTF-8, numbers in decimal. */
 export type Word = string | number | bigint | Uint8Array;
@@ -25,6 +25,7 @@ export type Value =
   | readonly Value[]
   | ReadonlyMap<Value, Value>;
 
+/** The error of a failed command. Check `outcome` before you repeat the command. */
 export class CallError extends Error {
   override readonly name: string = "CallError";
   /** First word of the error: `WRONGTYPE`, `NOQUORUM`, `REFUSED`, …; `INDETERMINATE` for an unknown outcome. */
@@ -42,6 +43,7 @@ export class CallError extends Error {
   }
 }
 
+/** The options of one command that `tryCall` runs. */
 export interface TryCallOptions {
   /** Time limit for an outcome; default 10 s. */
   readonly timeoutMs?: number;
@@ -59,9 +61,17 @@ export interface TryCallOptions {
    * The session and sequence number of the command. With them, the command is applied once, however often it is sent.
    * `SESSION.OPEN` creates a session.
    */
-  readonly session?: NonNullable<Submission["session"]>;
+  readonly session?: {
+    /** The reply of `SESSION.OPEN`. */
+    readonly id: string;
+    /** The number of the command in the session, from 1. */
+    readonly sequence: number;
+    /** The number up to which the caller has received all replies, or 0. The cluster may delete those replies. */
+    readonly acknowledgedUpTo: number;
+  };
 }
 
+/** The result of `tryCall`. The command has succeeded if `error` is undefined. */
 export type CallOutcome<T extends Value = Value> =
   /** The command has succeeded. `index` is the commit of the state that the value reflects. */
   | { readonly kind: "committed"; readonly value: T; readonly error?: undefined; readonly index: number }
@@ -81,7 +91,7 @@ export type CallOutcome<T extends Value = Value> =
  * const visits = await call<number>(replica, "INCR", "visits");
  */
 export async function call<T extends Value = Value>(
-  replica: RunningReplica,
+  replica: Replica,
   ...words: readonly [name: string, ...Word[]]
 ): Promise<T> {
   const outcome = await tryCall<T>(replica, words);
@@ -91,10 +101,11 @@ export async function call<T extends Value = Value>(
 
 /** Runs a command like `call`, but takes options, and returns the outcome instead of throwing. */
 export function tryCall<T extends Value = Value>(
-  replica: RunningReplica,
+  replica: Replica,
   words: readonly [name: string, ...Word[]],
   { timeoutMs, stale, bytes = false, user, session }: TryCallOptions = {},
 ): Promise<CallOutcome<T>> {
+  assertRunning(replica);
   const name = words[0].toUpperCase();
   if (replica.commands.get(words[0].toLowerCase())?.flags.includes("connection") === true) {
     const message = `${name} was refused: it needs a connection that outlives the call; use TXN`;

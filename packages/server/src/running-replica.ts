@@ -1,11 +1,19 @@
 // A running replica as servers see it: its own interface, and the parts that all its connections share. Those parts know only
 // `ReplicaApi`, so that no import leads back to this file.
 import type { HandlerFactory } from "./connection/extension.ts";
-import type { SharedByConnections } from "./connection/shared.ts";
+import { SharedByConnections } from "./connection/shared.ts";
+import type { Replica } from "./replica.ts";
 import type { ReplicaApi } from "./replica-api.ts";
 
+/** A replica as the servers of services see it. */
 export interface RunningReplica extends ReplicaApi {
   readonly connections: SharedByConnections;
+}
+
+/** Throws unless a replica that an application has passed is a real one, and not an imitation of the stable interface. */
+export function assertRunning(replica: Replica): asserts replica is RunningReplica {
+  if (!("connections" in replica && replica.connections instanceof SharedByConnections))
+    throw new TypeError("the argument is not a replica; pass one from createReplica or createLocalCluster");
 }
 
 /**

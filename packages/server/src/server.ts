@@ -7,23 +7,28 @@ import { printAddress } from "./address.ts";
 import type { ServerTls } from "./certificates.ts";
 import type { RunningReplica } from "./running-replica.ts";
 
-export interface ClientServer {
+/** A server that accepts clients for a replica. The replica closes it when the replica stops. */
+export interface ListeningServer {
   /** The name of the service to which this server belongs. */
   readonly name: string;
   /** The address on which the server listens, such as `127.0.0.1:7001`. */
   readonly address: string;
   /** The number of open connections. */
   readonly connections: number;
+  /** Uses this certificate for new connections. Throws if it is invalid, or if the server has no TLS. */
+  renewCertificate(tls: ServerTls): void;
+  /** Accepts no new clients, gives running commands a moment to finish, then closes. May be called twice. */
+  close(): Promise<void>;
+}
+
+/** A server as its service implements it. */
+export interface ClientServer extends ListeningServer {
   /** The controls with which administrators list and disconnect clients, if the server supports that. */
   readonly clients?: ClientControls;
   /** The entry point for clients that reach this server through a WebSocket of the HTTP server, if the server supports that. */
   readonly tunnel?: Tunnel;
-  /** Uses this certificate for new connections. Throws if it is invalid, or if the server has no TLS. */
-  renewCertificate(tls: ServerTls): void;
   /** Gives running commands a moment to finish, then closes the current connections. Called when the replica is removed. */
   dismiss?(): void;
-  /** Accepts no new clients, gives running commands a moment to finish, then closes. May be called twice. */
-  close(): Promise<void>;
 }
 
 /**
@@ -69,6 +74,7 @@ export function mayHaveClient(member: MemberNumber | undefined, id: number): boo
   return [remainderOf(member), ID_MODULUS].includes(((id - 1) % ID_MODULUS) + 1);
 }
 
+/** A TCP address, such as `{ host: "127.0.0.1", port: 7001 }`. */
 export interface Listen {
   readonly host: string;
   /** The TCP port; 0 selects a free port. */
@@ -80,7 +86,7 @@ export class ServerError extends Error {
   override readonly name: string = "ServerError";
   readonly code = "listen-failed";
 
-  constructor(server: ClientServer["name"], listen: Listen, cause: NodeJS.ErrnoException) {
+  constructor(server: string, listen: Listen, cause: NodeJS.ErrnoException) {
     const where = `${printAddress(listen)} (${cause.code ?? cause.message})`;
     super(`the ${server} server cannot listen on ${where}; free the address, or configure another one`, { cause });
   }

@@ -10,6 +10,7 @@ import type { ConnectionExtension, RunningReplica } from "./running-replica.ts";
 import type { ClientServer, Listen } from "./server.ts";
 import type { Setting } from "./settings.ts";
 
+/** A protocol for clients, with its server and its module. docs/add-a-service.md has the rules. */
 export interface Service<Name extends string = string, Settings extends object = object> {
   /** The name of the service in quorate.yaml, logs, metrics and the status. */
   readonly name: Name;

@@ -1,13 +1,12 @@
 // A cluster of real replicas in this process, with Redis and HTTP servers on request.
+import type { ClientServer, RunningReplica } from "@quorate/server";
 import {
-  type ClientServer,
   createLocalCluster,
   type LocalCluster,
   type LocalClusterOptions,
   openServers,
-  type RunningReplica,
   type ServersOptions,
-} from "quorate";
+} from "quorate/internals";
 import { atEnd } from "./clean-up.ts";
 import { RespClient } from "./resp.ts";
 import { waitUntil } from "./wait.ts";

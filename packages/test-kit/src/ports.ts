@@ -24,7 +24,7 @@ export async function freePorts(count: number): Promise<readonly number[]> {
 /** Returns a `--port-offset` at which all ports that `quorate local` needs for this many replicas are free. */
 export async function freeOffset(replicas: number): Promise<number> {
   // Loaded here, because most tests need no replica.
-  const { SERVICES } = await import("quorate");
+  const { SERVICES } = await import("quorate/internals");
   const bases = [
     ...SERVICES.flatMap(({ server }) => (server === undefined || server.isOptional ? [] : server.localPort)),
     PEER_PORT,

@@ -5,7 +5,7 @@ import { type ClientServer, createAccess, type RunningReplica } from "@quorate/s
 import { atScale, waitUntil } from "@quorate/test-kit";
 import { testHost } from "@quorate/test-kit/host";
 import fc from "fast-check";
-import { createLocalCluster, type LocalCluster } from "quorate";
+import { createLocalCluster, type LocalCluster } from "quorate/internals";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { startHttpServer } from "../src/http-server.ts";
 import { type FetchInit, type Response, send } from "./open-server.ts";

@@ -13,7 +13,7 @@ import {
 import { isPassing, neverSent, OUT_OF_SPACE, readFailed } from "@quorate/server/internals";
 import { atEnd, waitUntil } from "@quorate/test-kit";
 import { testHost } from "@quorate/test-kit/host";
-import { createLocalCluster } from "quorate";
+import { createLocalCluster } from "quorate/internals";
 import { describe, expect, it } from "vitest";
 import { consoleExamples, outputPattern } from "../../../packages/node/test/cli/console-examples.ts";
 import { UNSUPPORTED_COMMANDS } from "../src/server/commands/server.ts";

@@ -2,6 +2,7 @@
 import type { Millis, Round } from "../ids.ts";
 import { ConfigurationError, type FaultBounds, type Thresholds, thresholds } from "./quorum.ts";
 
+/** A replica that counts for the quorum, as a genesis or an epoch lists it. */
 export interface Member {
   readonly name: string;
   /** The member's weight in quorums, a positive integer. */

@@ -14,6 +14,7 @@ export const MEMBER_TEXT_BYTES_MAX = 255;
 
 export const OBSERVERS_MAX = 500;
 
+/** A member of an epoch, with its permanent number and its address. */
 export interface EpochMember extends Member {
   readonly number: MemberNumber;
   /**
@@ -25,6 +26,7 @@ export interface EpochMember extends Member {
   readonly directory: string;
 }
 
+/** The members and the fault bounds of a cluster between two changes of the members. */
 export interface Epoch {
   /** The number of the epoch, from 0. */
   readonly epoch: number;

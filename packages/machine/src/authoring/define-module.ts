@@ -12,7 +12,7 @@ import { errors } from "../base/errors.ts";
 import { array, bulk, double, integer, NULL, type Reply } from "../base/reply.ts";
 import type { CommandContext } from "../run/host.ts";
 import { type CommandDefinition, MODULE_NAME, type Module } from "../run/module.ts";
-import { checkDepth, type Json, ModuleState, Refusal } from "./module-state.ts";
+import { checkDepth, type Json, type ModuleState, Refusal, StateInRecords } from "./module-state.ts";
 
 /**
  * The context that a command of a module receives, with the log time, the user and random numbers. A command's result may depend
@@ -21,6 +21,7 @@ import { checkDepth, type Json, ModuleState, Refusal } from "./module-state.ts";
 export interface ModuleContext {
   /** Log time in milliseconds. */
   readonly time: number;
+  /** The index of the commit that contains the command. In a read, it is that of the last applied commit. */
   readonly index: number;
   /** The feature level of the cluster. */
   readonly level: number;
@@ -37,8 +38,13 @@ export interface ModuleContext {
   call(...words: readonly (string | number)[]): Json;
 }
 
+/**
+ * The function of a command. It gets the words after the name of the command, and returns the reply. It must be synchronous and
+ * deterministic. To refuse the command, it throws a `Refusal`.
+ */
 export type ModuleCommand = (state: ModuleState, args: readonly string[], context: ModuleContext) => Json | undefined;
 
+/** The long form of a command in `defineModule`: its function `run`, with flags and documentation. */
 export interface ModuleCommandOptions {
   /** Whether the command changes nothing, so that a replica may answer it without the log. */
   readonly readonly?: boolean;
@@ -57,28 +63,14 @@ export interface ModuleCommandOptions {
   readonly run: ModuleCommand;
 }
 
+/** The name and the commands of a module, for `defineModule`. */
 export interface ModuleOptions {
   /** The name of the module, in lower-case letters, digits and `-`. The commands are named `name.command`. */
   readonly name: string;
   readonly commands: Readonly<Record<string, ModuleCommand | ModuleCommandOptions>>;
 }
 
-/**
- * Makes a module from plain functions.
- *
- * @example
- * const auction = defineModule({
- *   name: "auction",
- *   commands: {
- *     bid(state, [item, amount], { user }) {
- *       const best = state.get(item) ?? { amount: 0, by: "" };
- *       if (Number(amount) <= best.amount) throw new Refusal(`${best.amount} is bid already`);
- *       state.set(item, { amount: Number(amount), by: user });
- *       return "accepted";
- *     },
- *   },
- * });
- */
+/** Makes a module from plain functions. The package `quorate` exports this function with a narrower result type. */
 export function defineModule({ name, commands }: ModuleOptions): Module {
   if (!MODULE_NAME.test(name)) throw new TypeError(`a module's name is lower case letters, digits and -: ${name}`);
   const definitions = Object.entries(commands).map(([word, command]) =>
@@ -101,7 +93,7 @@ function define(module: string, word: string, options: ModuleCommandOptions): Co
     syntax: options.syntax ?? syntaxOf(name, options.arguments),
     examples: options.examples ?? [],
     run(context, args) {
-      const state = new ModuleState(context.records({ name: module }), !readonly);
+      const state = new StateInRecords(context.records({ name: module }), !readonly);
       try {
         const answer = run(state, args.map(argumentText), contextOf(context)) ?? null;
         if (answer instanceof Promise) throw new InvariantError(`${name} is asynchronous; a command answers at once`);

@@ -21,6 +21,7 @@ export class Refusal extends Error {
 /** The values that a command can return and store. */
 export type Json = null | boolean | number | string | readonly Json[] | { readonly [name: string]: Json };
 
+/** The range of keys that `ModuleState.entries` returns. Default: all keys, up to `limit`. */
 export interface EntriesOptions {
   readonly prefix?: string;
   /** The key after which the listing starts, in the direction of the iteration. The key itself is excluded. */
@@ -30,10 +31,25 @@ export interface EntriesOptions {
   readonly limit?: number;
 }
 
+/**
+ * The replicated state of one module: JSON values with text keys of at most 1,024 bytes. Other modules and the commands of Redis
+ * cannot reach it.
+ */
+export interface ModuleState {
+  /** Returns a copy of the value, or undefined if the key is missing. The value is not checked against the type `T`. */
+  get<T extends Json = Json>(key: string): T | undefined;
+  /** Stores a copy of the value. Throws in a read-only command. */
+  set(key: string, value: Json): void;
+  /** Removes a key. Returns false if it is missing. Throws in a read-only command. */
+  delete(key: string): boolean;
+  /** Returns keys with their values, in the order of the keys' UTF-8 bytes. */
+  entries<T extends Json = Json>(options?: EntriesOptions): [string, T][];
+}
+
 const KEY_BYTES_MAX = 1024;
 const DEPTH_MAX = 64;
 
-export class ModuleState {
+export class StateInRecords implements ModuleState {
   readonly #records: HostRecords;
   readonly #writable: boolean;
 
@@ -42,7 +58,6 @@ export class ModuleState {
     this.#writable = writable;
   }
 
-  /** A copy of the value, or undefined if the key is missing. */
   get<T extends Json = Json>(key: string): T | undefined {
     const record = this.#records.get(this.#key(key));
     return record === undefined ? undefined : (parse(record) as T);
@@ -54,7 +69,6 @@ export class ModuleState {
     this.#records.put(this.#key(key), canonicalJson(value));
   }
 
-  /** Removes a key. Returns false if it is missing. */
   delete(key: string): boolean {
     this.#checkWritable();
     const position = this.#key(key);
@@ -63,7 +77,6 @@ export class ModuleState {
     return true;
   }
 
-  /** Keys with their values, in order. */
   entries<T extends Json = Json>({
     prefix = "",
     after,

@@ -21,7 +21,7 @@
 // 7. Extend the generator in `test/redis/<family>.ts`, so that the comparison with a real Redis covers the command.
 // 8. Each change of a result or a record needs a feature level: see docs/contributing/releases.md.
 
-import type { MemberNumber } from "@quorate/core";
+import { ConfigurationError, type MemberNumber } from "@quorate/core";
 import type { Deadline } from "../accounts/deadlines.ts";
 import type { DerivedIndex } from "../accounts/meta.ts";
 import type { RecordsName } from "../accounts/records.ts";
@@ -127,6 +127,26 @@ export interface Module<Context = CommandContext> {
    * The hooks of a module that creates feeds. For those, the kernel calls these hooks instead of `onKeyChange` and `nextWork`.
    */
   readonly captures?: CaptureHooks;
+}
+
+/** A module for the option `modules`: the result of `defineModule`, or the module of a service. */
+export interface ApplicationModule {
+  readonly name: string;
+  /** The definitions of the module's commands. Their form is not stable. */
+  readonly families: readonly unknown[];
+}
+
+const isModule = ({ families }: ApplicationModule): boolean =>
+  Array.isArray(families) && families.every((family) => Array.isArray(family?.commands));
+
+/** Throws a `ConfigurationError` unless each value that an application has passed as a module has families of commands. */
+export function assertModules(modules: readonly ApplicationModule[]): asserts modules is readonly Module[] {
+  const wrong = modules.findIndex((module) => !isModule(module));
+  if (wrong !== -1)
+    throw new ConfigurationError(`entry ${wrong} of the option modules is not a module`, [
+      "pass the result of defineModule",
+      "pass the field module of a service",
+    ]);
 }
 
 /**

@@ -1,5 +1,6 @@
 // Problems of a configuration. They are thrown together, so that one start reports all of them.
 
+/** One problem of a configuration or of a genesis file. */
 export interface ConfigProblem {
   /** The setting, as in `redis.listen`; empty for a problem of the whole file. */
   readonly key: string;
@@ -9,6 +10,7 @@ export interface ConfigProblem {
   readonly what: string;
 }
 
+/** The error for an invalid configuration or genesis file. It lists all problems that were found. */
 export class ConfigProblems extends Error {
   override readonly name: string = "ConfigProblems";
   readonly code: "configuration" = "configuration";

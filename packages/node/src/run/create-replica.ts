@@ -1,12 +1,11 @@
 // Opens replicas with TLS links, servers and metrics.
 
-import { type KeyObject, randomInt } from "node:crypto";
+import { randomInt } from "node:crypto";
 import { type Genesis, genesisHash } from "@quorate/core";
 import { createDataDirectory, createNodeCrypto, limitLines, type Transport } from "@quorate/replica";
 import {
   createMetrics,
   createTlsTransport,
-  type OpenedReplica,
   type ReplicaOptions as OpenOptions,
   openReplica,
   peersByName,
@@ -14,51 +13,24 @@ import {
   type TlsTransport,
 } from "@quorate/replica/open";
 import {
+  assertRunning,
   type ClientServer,
   type Instruments,
-  type Listen,
   type Logger,
+  type Replica,
   type RunningReplica,
   type ServerTls,
   SILENT,
 } from "@quorate/server";
 import { printGenesis } from "../config/genesis-file.ts";
-import { type AdditionalModules, allModules, EXTENSIONS } from "../services/services.ts";
-import { type ServerOptions, type ServersOptions, startServers } from "./start-servers.ts";
+import { allModules, EXTENSIONS } from "../services/services.ts";
+import type * as stable from "./stable-types.ts";
+import { type ServersOptions, startServers } from "./start-servers.ts";
 
+/** The stable options, and the hooks for the `quorate` command and for tests. */
 export interface ReplicaOptions
-  extends AdditionalModules,
-    Pick<
-      OpenOptions,
-      | "genesis"
-      | "member"
-      | "nextKey"
-      | "directory"
-      | "initialState"
-      | "durability"
-      | "encryptionKeys"
-      | "rebuild"
-      | "logger"
-      | "onStep"
-      | "watchdogMs"
-      | "recorder"
-      | "allowsSmallHeap"
-      | "snapshotBytesPerSecond"
-      | "cacheBytes"
-      | "absenceBytesMax"
-      | "verifiesState"
-      | "byzantineMin"
-      | "clock"
-      | "files"
-    > {
-  readonly privateKey: KeyObject;
-  /** Address for connections from the other members. */
-  readonly listen: Listen;
-  /**
-   * Addresses of other members by name, in addition to those that the cluster has recorded for the current epoch. The map is read
-   * before each connection attempt, so the caller may change its entries later.
-   */
-  readonly peers: ReadonlyMap<string, Listen>;
+  extends stable.ReplicaOptions,
+    Pick<OpenOptions, "onStep" | "recorder" | "allowsSmallHeap" | "clock" | "files"> {
   /** Wraps the transport of the replica's peer links. It is called with a function that creates the real transport. */
   readonly wrapTransport?: ((create: () => Transport) => Transport) | undefined;
   /**
@@ -66,18 +38,14 @@ export interface ReplicaOptions
    * `quorate start` sets it.
    */
   readonly secretServer?: SecretServer | undefined;
-  /** The servers for clients that the replica opens. Default: none. */
   readonly servers?: ServersOptions;
 }
 
-export interface DeployedReplica extends RunningReplica, Pick<OpenedReplica, "rotateEncryptionKey"> {
-  /** The registry with which the application adds its own metrics to those of the replica. */
+export interface DeployedReplica
+  extends RunningReplica,
+    Pick<stable.DeployedReplica, "renewCertificates" | "rotateEncryptionKey"> {
+  /** The registry with which the `quorate` command adds its own metrics to those of the replica. */
   readonly instruments: Instruments;
-  /**
-   * Replaces the certificates of servers, by server name. Existing connections continue. Throws if a server does not
-   * exist or does not use TLS, or if a certificate is invalid; that server keeps its old one.
-   */
-  renewCertificates(certificates: Readonly<Record<string, ServerTls>>): void;
 }
 
 export async function createReplica(options: ReplicaOptions): Promise<DeployedReplica> {
@@ -129,7 +97,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
   });
   const shown = new Map<string, ServerTls>();
   for (const { name } of opened) {
-    const { tls } = servers[name] as ServerOptions;
+    const { tls } = servers[name] as stable.ServerOptions;
     if (tls !== undefined) shown.set(name, tls);
   }
   metrics.watch({
@@ -153,6 +121,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
   });
 }
 
+/** The place and the cluster of a new data directory. */
 export interface NewDataDirectoryOptions {
   /** The path of the data directory. It is created if it does not exist, and must not contain data. */
   readonly directory: string;
@@ -169,17 +138,11 @@ export function newDataDirectory({ directory, genesis }: NewDataDirectoryOptions
   return createDataDirectory({ directory, clusterId: genesis.clusterId, genesisHash: hash });
 }
 
-/**
- * Opens servers for a replica that was opened without them, such as one of a local cluster. Opens all or none.
- *
- * @example
- * const listen = { host: "127.0.0.1", port: 0 };
- * const cluster = await createLocalCluster({ openServers: (replica) => openServers(replica, { http: { listen } }) });
- */
 export function openServers(
-  replica: RunningReplica,
+  replica: Replica,
   { logger = SILENT, ...servers }: ServersOptions & { readonly logger?: Logger },
 ): Promise<readonly ClientServer[]> {
+  assertRunning(replica);
   const { instruments } = createMetrics();
   return startServers(servers, { replica, logger: limitLines(logger), instruments });
 }
@@ -187,10 +150,7 @@ export function openServers(
 const READY_POLL_MS = 10;
 
 /** Resolves when the replica serves linearizable operations. Rejects if it stops before, or if the signal aborts. */
-export async function whenReady(
-  replica: RunningReplica,
-  { signal }: { readonly signal?: AbortSignal } = {},
-): Promise<void> {
+export async function whenReady(replica: Replica, { signal }: { readonly signal?: AbortSignal } = {}): Promise<void> {
   let end: { readonly failure: Error | undefined } | undefined;
   void replica.stopped.then((stopped) => {
     end = stopped;

@@ -5,8 +5,8 @@ import type { KeyObject } from "node:crypto";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { ConfigurationError, defaultCrash, type Genesis, genesisHash, type Limits, toHex } from "@quorate/core";
-import { guardModules } from "@quorate/machine";
+import { ConfigurationError, defaultCrash, type Genesis, genesisHash, toHex } from "@quorate/core";
+import { assertModules, guardModules } from "@quorate/machine";
 import {
   createDataDirectory,
   createNodeCrypto,
@@ -27,87 +27,23 @@ import {
 } from "@quorate/replica/open";
 import { CallError, call, type RunningReplica, type Word } from "@quorate/server";
 import { newGenesis } from "../config/genesis-file.ts";
-import { type AdditionalModules, allModules, EXTENSIONS } from "../services/services.ts";
+import { allModules, EXTENSIONS } from "../services/services.ts";
+import type * as stable from "./stable-types.ts";
 
+/** The stable options, and the hooks for tests. */
 export interface LocalClusterOptions
-  extends AdditionalModules,
-    Pick<ReplicaOptions, "durability" | "logger" | "clock" | "files" | "observer" | "absenceBytesMax"> {
-  /**
-   * Whether to check `modules` for determinism: each of their commands runs twice, and the replica stops if the results differ.
-   * Default: true, unless NODE_ENV is production. Only a local cluster has this check, because all replicas must agree on it.
-   */
-  readonly guard?: boolean;
-  /** Number of replicas; default 3. */
-  readonly replicas?: number;
-  /** Number of replicas that may be Byzantine; default 0. */
-  readonly byzantine?: number;
-  /** Number of replicas that may crash; default: the maximum. */
-  readonly crash?: number;
-  /** Folder for the data; default: a temporary folder that is removed at the end. */
-  readonly directory?: string;
-  /** Overrides of the default limits. */
-  readonly limits?: Partial<Limits>;
-  /** The data that services start with, such as `{ ledger: { chainId: 1337 } }`. */
-  readonly services?: Genesis["services"];
-  /** The first users: the arguments of one `USER.SET` for each, with hashes instead of secrets. */
-  readonly users?: Genesis["users"];
-  /** The keys of the operators, whose vote changes the members in Byzantine mode. */
-  readonly operators?: Genesis["operators"];
-  /** A function that is called for each replica to start the servers through which it serves clients. */
-  readonly openServers?: (replica: RunningReplica) => ReturnType<NonNullable<ReplicaOptions["openServers"]>>;
+  extends Omit<stable.LocalClusterOptions, "openServers">,
+    Pick<ReplicaOptions, "openServers" | "clock" | "files" | "observer" | "absenceBytesMax"> {
   /** Wraps the transport of each replica, for example to record messages. */
   readonly wrapTransport?: (transport: Transport, index: number) => Transport;
 }
 
-export interface LocalCluster {
-  readonly genesis: Genesis;
-  /**
-   * The replicas in the order of their creation. An entry is undefined while its replica is stopped, and after it has been
-   * removed from the cluster.
-   */
+/** A local cluster that shows the internals of its replicas and links. */
+export interface LocalCluster extends stable.LocalCluster {
   readonly replicas: readonly (RunningReplica | undefined)[];
   readonly links: MemoryHub;
-  /** Returns the running replica with this index. Throws if it is not running. */
   replica(index: number): RunningReplica;
-  /** Returns the member name of a replica: `r1` for index 0, and so on. */
-  nameOf(index: number): string;
-  directoryOf(index: number): string;
-  /** Stops a replica gracefully. */
-  stop(index: number): Promise<void>;
-  /**
-   * Kills a replica as `kill -9` does: it stops writing, sending and answering before this returns. Pending commands are
-   * indeterminate. Resolves when the replica can be started again.
-   */
-  kill(index: number): Promise<void>;
-  /** Starts a stopped or killed replica with its data. */
   start(index: number, options?: StartOptions): Promise<RunningReplica>;
-  /** Starts a new replica and adds it to the cluster. Resolves with its index when it is a member and ready for commands. */
-  add(options?: ChangeOptions & { readonly stake?: number }): Promise<number>;
-  /**
-   * Starts a new observer, and resolves with its index when it is ready for commands. It gets its commits from the observers with
-   * the indexes in `feeders`, or by default from the members.
-   */
-  addObserver(feeders?: readonly number[]): Promise<number>;
-  /**
-   * Starts a new replica that replaces the member `index` in one membership change, and resolves with the new index. The old
-   * member may be stopped.
-   */
-  replace(index: number, options?: ChangeOptions): Promise<number>;
-  /** Removes a member or an observer. Resolves when it is removed, and its replica has stopped if it was running. */
-  remove(index: number, options?: ChangeOptions): Promise<void>;
-  /**
-   * Gives a member a new key. Resolves when its replica uses the new key. If the replica is stopped, it resolves as soon as the
-   * cluster has accepted the key.
-   */
-  rotateKey(index: number): Promise<void>;
-  /** Resolves when all running replicas are ready for commands. */
-  ready(): Promise<void>;
-  close(): Promise<void>;
-}
-
-export interface ChangeOptions {
-  /** Allows a change after which the cluster tolerates fewer faults. */
-  readonly force?: boolean;
 }
 
 export type StartOptions = Pick<
@@ -115,13 +51,13 @@ export type StartOptions = Pick<
   "rebuild" | "bootId" | "durability" | "cacheBytes" | "verifiesState" | "onStep"
 >;
 
-/** Creates and starts a cluster in this process. Resolves when all its replicas are ready for commands. */
 export async function createLocalCluster(options: LocalClusterOptions = {}): Promise<LocalCluster> {
   const { replicas: count = 3, byzantine = 0, modules = [] } = options;
   const { guard = process.env["NODE_ENV"] !== "production" } = options;
   if (!Number.isSafeInteger(count) || count < 1) {
     throw new ConfigurationError(`a cluster cannot have ${count} replicas`, ["use 1 or more; 3 tolerate one crash"]);
   }
+  assertModules(modules);
   const crash = options.crash ?? defaultCrash(count, byzantine);
   const keys = Array.from({ length: count }, makeKeyPair);
   const members = keys.map(({ publicKey }, index) => ({ name: nameOf(index), stake: 1, publicKey }));
@@ -270,13 +206,13 @@ class InProcessCluster implements LocalCluster {
     return this.#join(["OBSERVER", ...(feeders.length > 0 ? ["FROM", feeders.map(nameOf).join(",")] : [])]);
   }
 
-  async replace(index: number, { force = false }: ChangeOptions = {}): Promise<number> {
+  async replace(index: number, { force = false }: stable.ChangeOptions = {}): Promise<number> {
     const added = await this.#join(["REPLACE", nameOf(index), ...forced(force)]);
     await this.#until(() => this.replicas[index] === undefined);
     return added;
   }
 
-  async remove(index: number, { force = false }: ChangeOptions = {}): Promise<void> {
+  async remove(index: number, { force = false }: stable.ChangeOptions = {}): Promise<void> {
     await this.#change("MEMBER.REMOVE", nameOf(index), ...forced(force));
     await this.#until(() => this.replicas[index] === undefined);
   }

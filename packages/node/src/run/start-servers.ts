@@ -3,35 +3,25 @@ import { ConfigurationError } from "@quorate/core";
 import type { EtcdSettings } from "@quorate/etcd";
 import type { HttpSettings } from "@quorate/http";
 import type { RedisSettings } from "@quorate/redis";
-import {
-  type ClientServer,
-  clientIds,
-  createAccess,
-  type Listen,
-  type ServerHost,
-  type ServerTls,
-  type Service,
-} from "@quorate/server";
+import { type ClientServer, clientIds, createAccess, type ServerHost, type Service } from "@quorate/server";
 import { SERVICES, serversOf } from "../services/services.ts";
+import type { ServerOptions, ServersOptions as StableServers } from "./stable-types.ts";
 
-/** The listen address and the TLS certificate of one server. Any other fields are the settings of the server's service. */
-export interface ServerOptions {
-  readonly listen: Listen;
-  readonly tls?: ServerTls | undefined;
+/**
+ * The servers to open, including those of the application's own services. The `ServerOptions` of such a server are under the name
+ * of its service, and any further fields there are its `settings`.
+ */
+export interface ServersWithServices extends StableServers {
+  /** Services in addition to the built-in ones. Their modules must be among the `modules` of every replica. */
+  readonly services?: readonly Service[];
+  readonly [service: string]: unknown;
 }
 
-/** The servers to open, by the name of their service. */
-export interface ServersOptions {
+/** The servers to open, with the settings that only the `quorate` command and tests use. */
+export interface ServersOptions extends ServersWithServices {
   readonly redis?: (ServerOptions & RedisSettings) | undefined;
   readonly http?: (ServerOptions & HttpSettings) | undefined;
   readonly etcd?: (ServerOptions & EtcdSettings) | undefined;
-  readonly [service: string]: unknown;
-  /** Services in addition to the built-in ones. Their modules must be among the `modules` of every replica. */
-  readonly services?: readonly Service[];
-  /** Whether clients must sign in, even if there are no users. */
-  readonly signInRequired?: boolean;
-  /** The memory for the clients of all servers. Default: a quarter of the heap, and at most 512 MiB. */
-  readonly clientMemoryBytes?: number | undefined;
 }
 
 /** Starts the requested servers of a replica. If one fails to start, the others are closed again. */

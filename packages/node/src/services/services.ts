@@ -3,7 +3,7 @@ import { ConfigurationError, type Genesis, SERVICES_BYTES_MAX } from "@quorate/c
 import { etcdService } from "@quorate/etcd";
 import { httpService } from "@quorate/http";
 import { type LedgerGenesis, ledgerService } from "@quorate/ledger";
-import type { Module } from "@quorate/machine";
+import { type ApplicationModule, assertModules, type Module } from "@quorate/machine";
 import { redisService } from "@quorate/redis";
 import { searchService } from "@quorate/search";
 import type { ConnectionExtension, InitialMember, ServerDefinition, Service } from "@quorate/server";
@@ -37,11 +37,6 @@ export interface ServerFlags {
 
 export const serversWith = (flags: ServerFlags): readonly NamedServer[] =>
   SERVERS.filter(({ isOptional, name }) => isOptional !== true || flags[name as keyof ServerFlags] === true);
-
-export interface AdditionalModules {
-  /** Additional modules. All replicas of a cluster need the same ones, in the same order. */
-  readonly modules?: readonly Module[];
-}
 
 /** The services' part of the genesis for a cluster that runs the documented examples of all commands. */
 export const EXAMPLE_GENESIS: Pick<Genesis, "services"> = {
@@ -86,8 +81,9 @@ export async function completeServices(
 /** Returns the modules of the built-in services for this genesis, followed by the application's additional `modules`. */
 export async function allModules(
   { services = {} }: Pick<Genesis, "services">,
-  { modules = [] }: AdditionalModules = {},
+  { modules = [] }: { readonly modules?: readonly ApplicationModule[] } = {},
 ): Promise<readonly Module[]> {
+  assertModules(modules);
   const builtIn = await Promise.all(
     SERVICES.map(({ name, genesis, module }) =>
       services[name] === undefined ? module : genesis?.loadModule(services[name]),

@@ -14,7 +14,7 @@ import {
   newDataDirectory,
   newGenesis,
   printGenesis,
-  type RunningReplica,
+  type Replica,
   readGenesis,
   readPrivateKey,
   StorageError,
@@ -22,7 +22,7 @@ import {
   writePrivateKey,
 } from "../../src/index.ts";
 
-const running = new Set<RunningReplica>();
+const running = new Set<Replica>();
 const folders: string[] = [];
 afterEach(async () => {
   await Promise.all([...running].map((replica) => replica.close()));
@@ -51,7 +51,7 @@ async function newCluster(): Promise<Cluster> {
   return { folder, keys, genesis, peers };
 }
 
-async function open(cluster: Cluster, name: string): Promise<RunningReplica> {
+async function open(cluster: Cluster, name: string): Promise<Replica> {
   const { folder, genesis, keys, peers } = cluster;
   const replica = await createReplica({
     genesis,

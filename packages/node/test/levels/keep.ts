@@ -5,8 +5,9 @@ import { join } from "node:path";
 import { concatBytes, LEVEL_MAX } from "@quorate/core";
 import { bytesOf, printReply } from "@quorate/machine";
 import { createMemoryHub } from "@quorate/replica/open";
+import type { RunningReplica } from "@quorate/server";
 import { splitLine } from "@quorate/test-kit/driver";
-import { newDataDirectory, newGenesis, printGenesis, type RunningReplica, whenReady } from "../../src/index.ts";
+import { newDataDirectory, newGenesis, printGenesis, whenReady } from "../../src/index.ts";
 import { EXAMPLE_GENESIS } from "../../src/services/services.ts";
 import {
   digestsOf,

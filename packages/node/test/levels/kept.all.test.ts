@@ -7,7 +7,8 @@ import { checkBackup } from "@quorate/replica";
 import { createMemoryHub } from "@quorate/replica/open";
 import { atEnd, temporaryDirectory } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it } from "vitest";
-import { newDataDirectory, newGenesis, readGenesis } from "../../src/index.ts";
+import { newGenesis } from "../../src/config/genesis-file.ts";
+import { newDataDirectory, readGenesis } from "../../src/index.ts";
 import { keepLevel } from "./keep.ts";
 import {
   digestsOf,

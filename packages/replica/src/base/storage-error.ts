@@ -7,6 +7,7 @@
 import { getSystemErrorName } from "node:util";
 import { StoreFailure } from "@quorate/machine";
 
+/** The cause of a `StorageError`. */
 export type StorageErrorCode =
   /**
    * The replica's configuration does not fit its data directory. For example, the directory belongs to another cluster, or was

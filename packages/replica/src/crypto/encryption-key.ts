@@ -6,6 +6,7 @@ export const KEY_BYTES = 32;
 const ID_BYTES = 8;
 const KEY_TEXT = /^(?:[0-9a-fA-F]{64}|[A-Za-z0-9+/]{43}=)$/;
 
+/** A key for encryption at rest. `parseEncryptionKeys` creates such keys. */
 export class EncryptionKey {
   /** The id that names the key in files and messages. It reveals nothing about the key. */
   readonly id: string;

@@ -9,6 +9,7 @@ import { PUBLIC_KEY_BYTES } from "@quorate/core";
 import { writeNewFile } from "../base/new-file.ts";
 import { deviceError, isErrorOfPath } from "../base/storage-error.ts";
 
+/** The cause of a `KeyError`. */
 export type KeyErrorCode =
   | "key-missing"
   /** Other users of the machine can read the key file. */
@@ -18,6 +19,7 @@ export type KeyErrorCode =
   /** The key file already exists. It is never overwritten, because the old key may belong to a member. */
   | "key-exists";
 
+/** The error when the file of a private key cannot be read or written. */
 export class KeyError extends Error {
   override readonly name: string = "KeyError";
   readonly code: KeyErrorCode;
@@ -28,6 +30,7 @@ export class KeyError extends Error {
   }
 }
 
+/** The Ed25519 keys of a member. The genesis lists the public key, and only the member's machine stores the private key. */
 export interface KeyPair {
   readonly privateKey: KeyObject;
   /** The raw Ed25519 public key, 32 bytes. */
@@ -37,6 +40,7 @@ export interface KeyPair {
 /** The maximum size of a key file, which is much more than an Ed25519 key in PEM needs. Larger files are not read. */
 const KEY_FILE_BYTES_MAX = 16 * 1024;
 
+/** Generates the keys of a new member. */
 export function makeKeyPair(): KeyPair {
   const { privateKey } = generateKeyPairSync("ed25519");
   return { privateKey, publicKey: publicKeyOf(privateKey) };
@@ -77,6 +81,10 @@ export async function writePrivateKey(path: string, privateKey: KeyObject): Prom
   });
 }
 
+/**
+ * Reads a key that `writePrivateKey` or `quorate init` has written. Throws a `KeyError` if the file is missing or invalid, or if
+ * other users can read it.
+ */
 export async function readPrivateKey(path: string): Promise<KeyObject> {
   return readPrivateKeyNow(path);
 }

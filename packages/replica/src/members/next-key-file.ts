@@ -9,6 +9,10 @@ export function nextKeyPath(keyPath: string): string {
   return `${keyPath}.next`;
 }
 
+/**
+ * Returns a `NextKey` that reads the file `keyPath` with the suffix `.next`, and renames that file to `keyPath` when the cluster
+ * has accepted the new key.
+ */
 export function nextKeyFile(keyPath: string): NextKey {
   const path = nextKeyPath(keyPath);
   return {

@@ -16,9 +16,9 @@ export class DivergenceError extends Error {
   override readonly name: string = "DivergenceError";
   readonly code: "corruption" = "corruption";
 
-  constructor(divergence: Divergence, committee: Pick<Committee, "members">) {
+  constructor(description: string) {
     super(
-      `${describeDivergence(divergence, committee)}. If the other members are still ready, start this replica with --rebuild. ` +
+      `${description}. If the other members are still ready, start this replica with --rebuild. ` +
         `If no majority agrees, ${CONTINUE_FROM_ONE}`,
     );
   }

@@ -19,6 +19,7 @@ import { keyOfPeer, type TlsIdentity } from "./tls-identity.ts";
 import type { PeerHost, TlsPeer } from "./tls-peer.ts";
 import { Wire } from "./wire.ts";
 
+/** The error when a replica cannot listen on its address for the other members. */
 export class TransportError extends Error {
   override readonly name: string = "TransportError";
   readonly code: "listen-failed";

@@ -9,7 +9,7 @@ import { publicKeyOf } from "../crypto/keys.ts";
 import { decodeJson, encodeJson } from "./inquiry.ts";
 import type { LinkPeer, Roster, Transport, TransportEvents } from "./transport.ts";
 
-/** A number, from 0, that stands for the host of a replica in the in-memory network (the hub). */
+/** The number of a host in the in-memory network, from 0. In a local cluster, it is the index of the replica. */
 type Place = number;
 
 export interface MemoryHubOptions {
@@ -19,22 +19,27 @@ export interface MemoryHubOptions {
   readonly queueBytesMax?: number;
 }
 
-export interface MemoryHub {
-  /**
-   * Creates the transport of the replica at `place`, which stands for a host. The previous transport at that place must be
-   * closed.
-   */
-  transport(place: Place): Transport;
+/** The links between the replicas of a local cluster, which a test can cut and restore. */
+export interface Links {
   /**
    * Simulates a network failure that stops the frames from one replica to another. The other direction works until both ends
-   * report the link as down, after `noticeMs`. Frames in flight are lost, unless `heal` is called before that.
+   * report the link as down, a moment later. Frames in flight are lost, unless `heal` is called before that.
    */
   cut(way: { readonly from: Place; readonly to: Place }): void;
   /** Undoes a `cut`: allows frames in this direction again, and restores the link if it was lost. */
   heal(way: { readonly from: Place; readonly to: Place }): void;
   /** Cuts all links of the replica at `place`, in both directions. */
   isolate(place: Place): void;
+  /** Undoes `isolate`: restores all links of the replica at `place`. */
   rejoin(place: Place): void;
+}
+
+export interface MemoryHub extends Links {
+  /**
+   * Creates the transport of the replica at `place`, which stands for a host. The previous transport at that place must be
+   * closed.
+   */
+  transport(place: Place): Transport;
 }
 
 const QUEUE_BYTES_MAX = 16 * 1024 * 1024;

@@ -1,6 +1,8 @@
 // The workload of the machine: clients run exercises on it, and all results are checked. Custom modules and exercises can be added.
 import type { Build } from "@quorate/core";
 import {
+  type ApplicationModule,
+  assertModules,
   byteString,
   createMachine,
   type Digester,
@@ -44,7 +46,7 @@ export interface MachineWorkloadOptions {
   /** The exercises that the clients run, with their weights. Default: all exercises of the built-in machine, with equal weights. */
   readonly exercises?: readonly WeightedExercise[];
   /** The modules to load in addition to that of Redis, and that of the exercise `outcomes`. */
-  readonly modules?: readonly Module[];
+  readonly modules?: readonly ApplicationModule[];
   /** Returns further modules for a simulated replica that runs this build. */
   readonly modulesOf?: (build: Build) => readonly Module[];
   readonly config?: Partial<MachineConfig>;
@@ -69,6 +71,7 @@ export function machineWorkload(options: MachineWorkloadOptions = {}): Workload 
     digestCommits: options.activity === undefined ? 1 : DIGEST_COMMITS,
     createMachine(cluster, build = undefined, rng = undefined) {
       const { activity, config, digester, modules = [], modulesOf, otherDigester, prepare } = options;
+      assertModules(modules);
       const settings = {
         store: new MemoryStore(),
         ...(cluster === undefined ? {} : { cluster }),

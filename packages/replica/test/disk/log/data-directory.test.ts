@@ -6,7 +6,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { LOADER, temporaryDirectory } from "@quorate/test-kit";
-import { createLocalCluster } from "quorate";
+import { createLocalCluster } from "quorate/internals";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { deviceError, FULL_TODO } from "../../../src/base/storage-error.ts";
 import {
