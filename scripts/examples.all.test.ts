@@ -6,7 +6,7 @@ import { fileURLToPath } from "node:url";
 import { scaled, WITH_LARGE_PROGRAMS } from "@quorate/test-kit";
 import { installSeaweedfs } from "@quorate/test-kit/seaweedfs";
 import { describe, expect, it } from "vitest";
-import { checkAuction, checkJobRunner } from "./testing/check-examples.ts";
+import { checkAuction, checkJobRunner, checkPresence } from "./testing/check-examples.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 
@@ -46,7 +46,7 @@ describe("examples", { timeout: EXAMPLE_MS }, () => {
   });
 
   it("presence: a deadline of the service passes although a replica was killed, and the simulator finds no violation", () => {
-    expect(runExample("presence")).toMatch(/the valve is lost once[\s\S]*seed 3: held/);
+    checkPresence(runExample("presence"));
   });
 
   it.each<[string, RegExp]>([

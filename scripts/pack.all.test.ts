@@ -1,5 +1,5 @@
 // Tests the published packages as a user gets them: builds the tarballs, installs them in an empty folder, and there runs the
-// command, the examples and the programs of the documentation.
+// command, the examples and the programs of the documentation. It also compares their types with the lists of stable declarations.
 //
 // The installation needs the npm registry or npm's cache. Without them, the tests that need it are skipped.
 import { execFile } from "node:child_process";
@@ -13,8 +13,10 @@ import { beforeAll, describe, expect, it, type TestContext } from "vitest";
 import { blocksOf } from "../packages/node/test/cli/console-examples.ts";
 import { readPage } from "../packages/node/test/cli/page-shell.ts";
 import { followServerGuide } from "../packages/node/test/cli/server-guide.ts";
+import { guidePrograms, withPorts } from "../packages/node/test/embedding/guide.ts";
 import { type BuiltPackage, buildPackages, buildStandalone } from "./build/build.ts";
-import { checkAuction, checkJobRunner } from "./testing/check-examples.ts";
+import { STABLE_PACKAGES, stableApiOf } from "./build/stable-api.ts";
+import { checkAuction, checkJobRunner, checkPresence } from "./testing/check-examples.ts";
 import { env, throwOutput } from "./testing/package-tools.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
@@ -213,28 +215,38 @@ describe("the published packages", () => {
     for (const { pid } of members) if (pid !== undefined) expect(() => process.kill(pid, 0)).toThrow("ESRCH");
   });
 
-  it("compile and run the examples and the programs of docs/embedding.md", async (context) => {
+  it.for(STABLE_PACKAGES)("have exactly the stable declarations of $list, each with a doc comment", (each, context) => {
     needsInstallation(context);
-    for (const name of ["job-runner", "auction"])
+    const { names, text, undocumented } = stableApiOf(home, each);
+    expect(text, "if the change is intended, run npm run api").toBe(readFileSync(join(root, each.list), "utf8"));
+    expect(undocumented).toEqual([]);
+    // A type of the kernel in a stable signature would add hundreds.
+    if (each.name === "quorate") expect(names.length).toBeLessThanOrEqual(200);
+  });
+
+  it("compile and run the examples and each program of docs/embedding.md", async (context) => {
+    needsInstallation(context);
+    for (const name of ["job-runner", "auction", "presence"])
       cpSync(join(root, "examples", name), join(program, name), {
         recursive: true,
         filter: (path) => !path.endsWith(".json"),
       });
-    const page = readFileSync(join(root, "docs/embedding.md"), "utf8");
-    const blocks = [...page.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, code]) => code!);
-    for (const [at, code] of blocks.entries()) writeFileSync(join(program, `block-${at}.ts`), code);
-    const withClient = blocks.findIndex((code) => code.includes("@quorate/client"));
+    const programs = guidePrograms();
+    const ports = await freePorts(3);
+    for (const [at, { code }] of programs.entries())
+      writeFileSync(join(program, `block-${at}.ts`), withPorts(code, ports));
     await compile("tsconfig.json", { outDir: "out", types: ["node"] });
     // The condition of the workspace must not select files that the packages lack.
     await compile("tsconfig.conditions.json", { noEmit: true, types: ["node"], customConditions: ["@quorate/source"] });
     const start = async (file: string, ...flags: string[]): Promise<string> =>
       (await run(process.execPath, [...flags, join(program, "out", file)], options())).stdout;
+    // One program has a loop that would never end if the module and the replica had different copies of the counters.
+    expect(programs.some(({ code }) => code.includes("for (;;);"))).toBe(true);
+    for (const [at, { output, title }] of programs.entries())
+      expect((await start(`block-${at}.js`, "--conditions=@quorate/source")).trim().split("\n"), title).toEqual(output);
     checkJobRunner(await start("job-runner/main.js"));
     checkAuction(await start("auction/main.js"));
-    expect((await start(`block-${withClient}.js`, "--conditions=@quorate/source")).trim()).toBe("hello");
-    // The loop would never end if the module and the replica had different copies of the counters.
-    const withEndlessLoop = blocks.findIndex((code) => code.includes("for (;;);"));
-    expect((await start(`block-${withEndlessLoop}.js`)).trim()).toBe("true");
+    checkPresence(await start("presence/main.js"));
   });
 
   it("compile without the types of Node.js, and the client with those of browsers", async (context) => {

@@ -28,3 +28,7 @@ export function checkAuction(output: string): void {
   expect(output).toContain("eve goes to another server");
   expect(output).toContain(`a late bid: 409 AUCTION.BID was refused: CLOSED lamp went to ${best?.bidder}`);
 }
+
+export function checkPresence(output: string): void {
+  expect(output).toMatch(/the valve is lost once[\s\S]*seed 3: held/);
+}

@@ -1,23 +1,15 @@
 // The programs in docs/embedding.md compile, run, and print what their comments say.
 import { execFile } from "node:child_process";
-import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { freePorts } from "@quorate/test-kit";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
+import { guidePrograms, withPorts } from "./guide.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
-const page = readFileSync(join(root, "docs/embedding.md"), "utf8");
-const programs = [...page.matchAll(/^## (.*)$|^```ts\n([\s\S]*?)^```$/gm)].reduce<{ title: string; code: string }[]>(
-  (found, [, title, code]) => {
-    if (title !== undefined) found.push({ title, code: "" });
-    else found.at(-1)!.code = code!;
-    return found;
-  },
-  [],
-);
-const shown = programs.filter(({ code }) => code !== "");
+const shown = guidePrograms();
 
 // Inside the package, so that its own name can be imported.
 const directory = join(root, "packages/node/.run", `embedding-${process.pid}`);
@@ -26,10 +18,8 @@ const node = (...args: string[]) => promisify(execFile)(process.execPath, args, 
 
 beforeAll(async () => {
   mkdirSync(directory, { recursive: true });
-  // Replaces the ports of the page by free ones.
   const ports = await freePorts(3);
-  for (const [at, { code }] of shown.entries())
-    writeFileSync(fileOf(at), code.replace("port: 19_101 + at", `port: ${JSON.stringify(ports)}[at]!`));
+  for (const [at, { code }] of shown.entries()) writeFileSync(fileOf(at), withPorts(code, ports));
 });
 afterAll(() => rmSync(directory, { recursive: true, force: true }));
 
@@ -52,11 +42,10 @@ describe("docs/embedding.md", () => {
     );
   });
 
-  it.each(shown.map(({ title, code }, at) => ({ title, code, at })))("runs: $title", async ({ code, at }) => {
+  it.each(shown.map((program, at) => ({ ...program, at })))("runs: $title", async ({ at, output }) => {
     const loader = pathToFileURL(join(root, "scripts/loader.mjs")).href;
     const { stdout } = await node("--conditions=@quorate/source", "--import", loader, fileOf(at));
-    const promised = [...code.matchAll(/console\.log\(.*\); \/\/ (.*)$/gm)].map(([, text]) => text);
-    expect(promised.length).toBeGreaterThan(0);
-    expect(stdout.trim().split("\n")).toEqual(promised);
+    expect(output.length).toBeGreaterThan(0);
+    expect(stdout.trim().split("\n")).toEqual(output);
   });
 });
