@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "@quorate/test-kit";
 import { afterEach, expect, it } from "vitest";
+import { presence, presenceModule } from "../../../../examples/presence/presence.ts";
 import {
   call,
   createReplica,
@@ -21,6 +22,7 @@ import {
   whenReady,
   writePrivateKey,
 } from "../../src/index.ts";
+import { createReplica as createWithServices } from "../../src/service.ts";
 
 const running = new Set<Replica>();
 const folders: string[] = [];
@@ -76,6 +78,22 @@ it("createReplica opens three replicas that serve, and one restarts with its dat
   const back = await open(cluster, "b");
   await whenReady(back);
   expect(await call(back, "GET", "k")).toBe("2");
+});
+
+it("createReplica of quorate/service opens the server of an application's service", async () => {
+  const { folder, genesis, keys, peers } = await newCluster();
+  const replica = await createWithServices({
+    genesis,
+    member: "a",
+    privateKey: keys[0]!.privateKey,
+    directory: join(folder, "a"),
+    listen: peers.get("a")!,
+    peers,
+    modules: [presenceModule],
+    servers: { services: [presence], presence: { listen: { host: "127.0.0.1", port: 0 } } },
+  });
+  running.add(replica);
+  expect(replica.status().servers.map(({ name }) => name)).toEqual(["presence"]);
 });
 
 it("whenReady rejects after an abort if there is no quorum", async () => {
