@@ -4,6 +4,7 @@ import {
   missedEvents,
   type Outcome,
   RUN_EVENTS,
+  randomDistanceScenario,
   randomFatalScenario,
   randomForgeryScenario,
   randomIncidentScenario,
@@ -182,6 +183,14 @@ export const incidents: Campaign = {
   to: 3_000,
   size: 100,
   run: (from, to) => runSeeds(from, to, randomIncidentScenario),
+  report: reportSeeds,
+};
+
+export const distances: Campaign = {
+  about: "the owners of slots lie far from the members that get the writes",
+  to: 1_000,
+  size: 50,
+  run: (from, to) => runSeeds(from, to, randomDistanceScenario),
   report: reportSeeds,
 };
 

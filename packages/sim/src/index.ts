@@ -86,6 +86,7 @@ export { randomFatalScenario } from "./scenario/fatal-work.ts";
 export { interruptTransfer } from "./scenario/interrupted-transfers.ts";
 export { distantLearner, distantMember } from "./scenario/named/distant.ts";
 export { crashDuringHandover } from "./scenario/named/epochs.ts";
+export { randomDistanceScenario } from "./scenario/random-distances.ts";
 export { fuzzFrames, randomForgeryScenario } from "./scenario/random-forgeries.ts";
 export { randomIncidentScenario } from "./scenario/random-incidents.ts";
 export { randomMemberScenario } from "./scenario/random-members.ts";

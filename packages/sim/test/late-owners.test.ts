@@ -4,6 +4,7 @@ import { expect, it } from "vitest";
 import { createRng } from "../src/rng.ts";
 import { runScenario } from "../src/run/run-scenario.ts";
 import { lateOwners, skippedOwners } from "../src/scenario/named/late-owners.ts";
+import { randomDistanceScenario } from "../src/scenario/random-distances.ts";
 
 it.each([...Array(scaled({ small: 2, all: 8, long: 200 })).keys()])(
   "the cluster commits at the random distances of seed %i",
@@ -21,3 +22,11 @@ it("the cluster commits although its members have begun to skip all slots", () =
   const { reasons, verdict } = runScenario(skippedOwners, { seed: 1 });
   expect({ verdict, reasons }).toEqual({ verdict: "held", reasons: [] });
 });
+
+it.each([...Array(scaled({ small: 1, all: 30, long: 200 })).keys()])(
+  "seed %i of the campaign `distances` holds",
+  (seed) => {
+    const { reasons, verdict } = runScenario(randomDistanceScenario(seed), { seed });
+    expect({ verdict, reasons }).toEqual({ verdict: "held", reasons: [] });
+  },
+);

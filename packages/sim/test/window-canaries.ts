@@ -1,9 +1,9 @@
 // Broken rules for epochs with a window.
-import { OwnBlocks, Slots, votingOf } from "@quorate/engine/internals";
+import { Committer, OwnBlocks, Slots, votingOf } from "@quorate/engine/internals";
 import { randomWindowScenario } from "../src/scenario/random-windows.ts";
 import { findScenario } from "../src/scenario/registry.ts";
 import { committeeOf } from "../src/scenario/scenario.ts";
-import { type Canary, replace } from "./canary.ts";
+import { type Canary, replace, replaceGetter } from "./canary.ts";
 
 const WINDOW = votingOf(committeeOf({ stakes: [1], fault: { crash: 0, byzantine: 0 }, window: 2 }));
 
@@ -41,5 +41,13 @@ export const WINDOW_CANARIES: readonly Canary[] = [
       });
     },
     report: /rule 4/,
+  },
+  {
+    name: "rounds-never-pause",
+    about: "the members keep their pace although no owner of slots gets its votes",
+    scenario: randomWindowScenario,
+    sabotage: () => replaceGetter(Committer.prototype, "stalledRound", () => Number.POSITIVE_INFINITY),
+    verdict: "no-progress",
+    report: /committed no write/,
   },
 ];

@@ -45,6 +45,8 @@ export interface Ending {
    * must commit a write and serve a linearizable read.
    */
   readonly progressMs?: Millis | undefined;
+  /** The time from the end of the faults until `progressMs` begins. Default: 0. */
+  readonly probesAfterMs?: Millis;
 }
 
 export function staysDown(...members: readonly AuthorIndex[]): Ending {

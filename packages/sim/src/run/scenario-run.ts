@@ -244,7 +244,7 @@ export class ScenarioRun implements WorkloadHost {
 
   #endFaults(): void {
     const { ending } = this.scenario;
-    const { faults = [], idleMs, progressMs } = ending;
+    const { faults = [], idleMs, probesAfterMs, progressMs } = ending;
     const { events } = this.world;
     const endsAt = this.now - Math.min(0, ...faults.map(({ at }) => at));
     for (const { at, fault } of faults) if (at < 0) events.at(endsAt + at, () => this.nemesis.apply(fault));
@@ -258,7 +258,8 @@ export class ScenarioRun implements WorkloadHost {
     this.#healedAt = this.now;
     this.#mustAnswer = true;
     this.probes = progressMs === undefined ? undefined : new ProgressProbes(this, progressMs);
-    this.probes?.start();
+    if (probesAfterMs === undefined) this.probes?.start();
+    else this.after(probesAfterMs, () => this.probes?.start());
   }
 
   /**

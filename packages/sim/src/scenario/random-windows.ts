@@ -3,6 +3,7 @@ import { WINDOW_MEMBERS_MAX } from "@quorate/core";
 import type { TimedFault } from "../fault/fault.ts";
 import { createRng } from "../rng.ts";
 import { randomFatalScenario } from "./fatal-work.ts";
+import { randomDistanceScenario } from "./random-distances.ts";
 import { inOrder } from "./random-faults.ts";
 import { randomIncidentScenario } from "./random-incidents.ts";
 import { randomMemberScenario } from "./random-members.ts";
@@ -30,15 +31,19 @@ const KINDS = [
   randomUpgradeScenario,
   randomFatalScenario,
 ];
+/** The share of the seeds that have the kind `distances` instead. That kind needs more members than most others. */
+const DISTANT_SHARE = 0.12;
 
 export function randomWindowScenario(seed: number | string, options: RandomOptions = {}): Scenario {
   const rng = createRng(seed).fork("windows");
-  const create = rng.pick(KINDS);
-  const fixed = { replicas: rng.pick([3, 3, 4, 5, 5, 7]), ...options, byzantine: 0 };
+  const [kind, replicas] = [rng.pick(KINDS), rng.pick([3, 3, 4, 5, 5, 7])];
+  const isDistant = rng.fork("distances").chance(DISTANT_SHARE);
+  const create = isDistant ? randomDistanceScenario : kind;
+  const fixed = { ...(!isDistant && { replicas }), ...options, byzantine: 0 };
   let drawn = create(seed, fixed);
   // Some kinds draw their own fault model.
   for (let attempt = 0; drawn.fault.byzantine > 0; attempt++) drawn = create(`${seed} ${attempt}`, fixed);
-  const count = CHANGING.includes(create) ? rng.pick([0, 1, 3]) : 0;
+  const count = isDistant || CHANGING.includes(create) ? rng.pick([0, 1, 3]) : 0;
   const changes = Array.from({ length: count }, (): TimedFault => {
     const fault = { verb: "window", rounds: rng.chance(0.3) ? 1 : rng.pick(WINDOWS) } as const;
     return { at: Math.round(rng.next() * drawn.chaosMs[0] * 0.8), fault };

@@ -34,6 +34,7 @@ import { SUBSCRIBERS } from "./named/subscribers.ts";
 import { TRANSITIONS } from "./named/transitions.ts";
 import { WINDOWS } from "./named/windows.ts";
 import { PATCHES } from "./patches.ts";
+import { randomDistanceScenario } from "./random-distances.ts";
 import { randomForgeryScenario } from "./random-forgeries.ts";
 import { randomIncidentScenario } from "./random-incidents.ts";
 import { randomMemberScenario } from "./random-members.ts";
@@ -138,6 +139,11 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
     name: "riders",
     about: "crash mode, with faults directly after a member has sent a rider",
     create: randomRiderScenario,
+  },
+  {
+    name: "distances",
+    about: "the owners of slots lie far from the members that get the writes",
+    create: randomDistanceScenario,
   },
   {
     name: "windows",

@@ -27,6 +27,12 @@ export type DelayModel =
 /** The delays within one rack, which are well below a millisecond. */
 export const LAN: DelayModel = { kind: "even", from: 0.1, to: 0.5 };
 
+/** The delays between members that lie on a line, at these distances from its start. */
+export function onLine(distances: readonly Millis[]): DelayModel {
+  const matrix = distances.map((from) => distances.map((to) => Math.max(0.3, Math.abs(from - to))));
+  return { kind: "places", places: [...distances.keys()], matrix, jitter: 0.1 };
+}
+
 /** Draws the delay of one frame from the model. */
 export function drawDelay(model: DelayModel, from: AuthorIndex, to: AuthorIndex, rng: Rng): Millis {
   switch (model.kind) {

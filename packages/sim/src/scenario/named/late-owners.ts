@@ -3,17 +3,12 @@ import type { Millis, Round } from "@quorate/core";
 import { staysDown } from "../../fault/ending.ts";
 import type { TimedFault } from "../../fault/fault.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
-import type { DelayModel } from "../../world/delays.ts";
+import { onLine } from "../../world/delays.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectNote, noteWrite } from "./expect.ts";
 
 const [RETURN_AT, WRITE_AT, END_AT] = [4000, 5000, 13_000];
 const RETURNING = [3, 4];
-
-function onLine(distances: readonly Millis[]): DelayModel {
-  const matrix = distances.map((from) => distances.map((to) => Math.max(0.3, Math.abs(from - to))));
-  return { kind: "places", places: [...distances.keys()], matrix, jitter: 0.1 };
-}
 
 /**
  * Returns a scenario in which the members 3 and 4 lose their slots. They return when member 2 stops, and then get all commands. The five
