@@ -81,6 +81,7 @@ export function connect(urls: string | readonly string[], options: ConnectOption
         const isNew = byzantine === "auto" && bound !== faults;
         // Running calls keep their sender. Its sessions expire after their timeout.
         if (isNew) [faults, sender] = [bound, undefined];
+        http.replicas.prefersNear = faults === 0;
         if (!isNew && !(isMoved && faults! > 0)) return;
         changed.abort();
         changed = new AbortController();

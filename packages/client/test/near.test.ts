@@ -1,7 +1,7 @@
 // The client prefers a near replica, and returns to it after a failure.
 import { setTimeout as sleep } from "node:timers/promises";
 import { waitUntil } from "@quorate/test-kit";
-import { afterEach, expect, it } from "vitest";
+import { afterEach, expect, it, vi } from "vitest";
 import { connect } from "../src/index.ts";
 import { newReplica, Replicas } from "../src/request/replicas.ts";
 import { FakeCluster } from "./fake-cluster.ts";
@@ -37,6 +37,37 @@ it("uses the near replica, sends it no command while it is not ready, and return
   near.isolated = false;
   await writeUntil(() => last === near.url);
   expect(await client.get("n")).toBe(String(count));
+  await client.close();
+});
+
+it("no longer prefers the near replica when the cluster has changed to Byzantine mode", async () => {
+  cluster = await FakeCluster.start(4);
+  const ready = vi.spyOn(Replicas.prototype, "ready");
+  let byzantine = 0;
+  const client = connect(cluster.urls, {
+    followMembers: false,
+    async fetch(url, init) {
+      const report = { cluster: "c", epoch: byzantine, fault: { byzantine }, members: [] };
+      const response = String(url).endsWith("/v1/members") ? Response.json(report) : await fetch(url, init);
+      return new Response(response.body, {
+        status: response.status,
+        headers: [...response.headers, ["quorate-epoch", String(report.epoch)]],
+      });
+    },
+  });
+  await client.incr("n");
+  const replicas = ready.mock.contexts[0] as Replicas;
+  ready.mockRestore();
+  const [near, far] = replicas.all;
+  const firstAfterFar = () => {
+    for (const each of replicas.all) Object.assign(each, { isMeasured: true, tripMs: each === near ? 0 : FAR_MS });
+    replicas.recordAnswer(far!);
+    return replicas.ready()[0];
+  };
+  expect(firstAfterFar()).toBe(near);
+  byzantine = 1;
+  await client.incr("n");
+  await waitUntil(() => firstAfterFar() === far);
   await client.close();
 });
 

@@ -52,6 +52,8 @@ export class Replicas {
   all: readonly Replica[];
   /** Called when a replica fails that had answered before. */
   onFirstFailure: (() => void) | undefined;
+  /** Whether near replicas come first. A measurement from crash mode must not count after a change to Byzantine mode. */
+  prefersNear = true;
   readonly #log: Log;
   #preferred: Replica | undefined;
 
@@ -113,8 +115,9 @@ export class Replicas {
     const ready = this.all.filter(({ avoidedUntil }) => avoidedUntil <= now);
     const shortestMs = Math.min(...ready.map(({ isHealthy, tripMs }) => (isHealthy ? tripMs : Infinity)));
     const rank = (replica: Replica): number => {
-      const isDistant = replica.isMeasured && replica.tripMs > shortestMs + NEAR_MS;
-      const isNear = replica.isMeasured && replica.isHealthy && replica.tripMs <= shortestMs + NEAR_MS;
+      const isMeasured = this.prefersNear && replica.isMeasured;
+      const isDistant = isMeasured && replica.tripMs > shortestMs + NEAR_MS;
+      const isNear = isMeasured && replica.isHealthy && replica.tripMs <= shortestMs + NEAR_MS;
       if (replica === this.#preferred) return isDistant ? 2 : 0;
       return isNear ? 1 : 3;
     };
