@@ -105,6 +105,18 @@ describe("with a near and a distant replica", () => {
     expect([await ask(client, "INCR n"), test.proxy.counts.moves]).toEqual([":1", 0]);
   });
 
+  it("a client without a sign-in stays if its tenant has no connection left at the near replica", async () => {
+    const test = await openTwoRegions();
+    await ask(
+      test.direct,
+      "ACL SETUSER root on >root ~* +@all; AUTH root root; USER.DROP default; TENANT.SET t CONNECTIONS 1",
+    );
+    expect(await ask(test.direct, "USER.SET default +@all TENANT t; USER.RULES default on nopass")).toBe("OK; OK");
+    const client = await withoutNear(test, () => clientAfter(test, "INCR n"));
+    await waitUntil(() => test.links.length > 2 || test.proxy.counts.moves > 0);
+    expect([await ask(client, "INCR n"), test.proxy.counts.moves]).toEqual([":2", 0]);
+  });
+
   it("new clients do not queue for a near replica that is ready, but restores no link", async () => {
     const test = await openTwoRegions();
     test.limit({ silenceMs: 100 });
