@@ -6,6 +6,7 @@
 // A test of `quorate plan` compares the model with the engine in the simulator.
 import type { Round } from "../ids.ts";
 import { type Committee, ROUND_MS } from "./committee.ts";
+import { BATCH_MS_MIN, RECENT_ROUNDS, WAIT_SHARE } from "./pace.ts";
 import { activeStakeMin } from "./quorum.ts";
 
 /** One-way delay between two different members. */
@@ -30,9 +31,6 @@ const FIRST_ROUND = 32;
 const roundsFor = (members: number): Round => Math.max(2, Math.min(60, Math.floor(50_000 / members ** 3)));
 /** The number of rounds before a slot whose decisions can still delay it, and of anchors that can wait for each other. */
 const REACH = 8;
-/** As in the engine's pacemaker: a member waits only for members that are at most this many rounds behind, and at least this long. */
-const RECENT_ROUNDS = 3;
-const BATCH_MS = 2;
 /** The round, and the time, of a vote that is never cast. */
 const NEVER = Number.POSITIVE_INFINITY;
 
@@ -169,7 +167,7 @@ export class BusyRounds {
           ? this.#arrivesAt(round - 1, author, member)
           : time,
       );
-      const patience = Math.max(BATCH_MS, this.#byQuorum((author) => this.#delays[author]![member]!) / 4);
+      const patience = Math.max(BATCH_MS_MIN, WAIT_SHARE * this.#byQuorum((author) => this.#delays[author]![member]!));
       return Math.min(time + patience, Math.max(time, ...awaited));
     });
     // That wait ends when a quorum has made the new round.
