@@ -19,9 +19,6 @@ export const isTenant = (database: number): boolean => database >= DATABASES;
 /** Returns the database number if it belongs to a tenant, and otherwise 0. */
 export const tenantOf = (database: number): number => (isTenant(database) ? database : 0);
 
-/** Returns the bit of a database's tenant in a filter of 32 bits. Tenants can share a bit, so only a missing one proves anything. */
-export const tenantBit = (database: number): number => 1 << (tenantOf(database) % 32);
-
 /**
  * Returns the database that `index` refers to for a command that runs in the database `current`, or undefined if there is none. A
  * tenant sees its own database as 0, and no other.

@@ -5,19 +5,13 @@ import { type ByteString, bytesOf } from "../base/byte-string.ts";
 import { databaseOf, keyOfName } from "../base/database-names.ts";
 import { refusalCode } from "../base/outcome.ts";
 import type { Reply } from "../base/reply.ts";
+import type { KeyEvent } from "../keys/change-log.ts";
 import type { ObservedState, ReadOutcome } from "./observed-state.ts";
 
-export interface KeyChange {
+export interface KeyChange extends KeyEvent {
   readonly revision: number;
-  /** The name of the event, as in Redis's keyspace notifications, such as `lpush` or `expired`. */
-  readonly event: ByteString;
   /** The name of the key in the change log. It begins with the database's prefix, unless the database is 0. */
   readonly name: ByteString;
-  readonly database: number;
-  /** The changed key, without its database; empty if all keys were removed. */
-  readonly key: ByteString;
-  /** Whether the change has created the key. */
-  readonly isNew: boolean;
   /** Whether the change has removed the key. */
   readonly isRemoved: boolean;
   readonly index: CommitIndex;

@@ -6,21 +6,13 @@
 import { randomBytes } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import type { CommitIndex } from "@quorate/core";
-import {
-  bytesOf,
-  DEFAULT_USER,
-  type KeyChange,
-  type Publication,
-  tenantBit,
-  tenantOfName,
-  utf8,
-} from "@quorate/machine";
+import { bytesOf, DEFAULT_USER, type Publication, tenantOfName, utf8 } from "@quorate/machine";
 import { type Counter, DEFAULT_DEADLINE_MS, type Instruments, type RunningReplica } from "@quorate/server";
 import { SUBSCRIPTIONS_BYTES_MAX } from "../module/subscribers/shares.ts";
-import { bytesOfChanges, bytesOfMessages, Delivery, type Steps, tenantOf } from "./delivery.ts";
-import { changesOf, isWanted, type KeyInterest, readKeyEvents } from "./key-events.ts";
+import { bytesOfChanges, bytesOfMessages, Delivery } from "./delivery.ts";
+import { isWanted } from "./key-events.ts";
 import { byTenant, type Pushes } from "./pushes.ts";
-import { RecentCommits, type Shortfall } from "./recent-commits.ts";
+import { type KeptPart, RecentCommits, type Shortfall } from "./recent-commits.ts";
 import type { Subscriber, SubscriberLink } from "./subscriber.ts";
 import { type ReportPorts, SubscriberReports } from "./subscriber-reports.ts";
 import { Subscriptions } from "./subscriptions.ts";
@@ -45,7 +37,7 @@ export interface Replay {
 }
 
 /** Why a subscriber cannot continue at this replica. docs/proxy.md explains the reasons. */
-export type GapReason = Shortfall | "behind" | "user-changed" | "key-events-changed" | "change-log-full";
+export type GapReason = Shortfall | "behind" | "user-changed";
 
 type ReplaySteps = Generator<undefined, GapReason | undefined>;
 
@@ -77,7 +69,7 @@ export class Broker {
     );
     instruments.gauge(
       "resp_recent_message_bytes",
-      "Memory of the published messages that are kept for replays.",
+      "Memory of the published messages and key changes that are kept for replays.",
       (set) => set(this.#recent.bytes),
     );
   }
@@ -118,11 +110,8 @@ export class Broker {
     let reason: GapReason | undefined = position > this.last ? "behind" : undefined;
     let reached = position;
     for (; reason === undefined && reached < this.last; yield) {
-      const commit = this.#recent.get(tenant, ++reached);
-      reason =
-        typeof commit === "string"
-          ? commit
-          : yield* this.#whileUnchanged(users, commit, this.#replayCommit(client, tenant, commit));
+      const part = this.#recent.get(tenant, ++reached, this.subscriptions.interestOf(client));
+      reason = typeof part === "string" ? part : yield* this.#replayPart(client, users, part);
     }
     this.#replays.inc({ outcome: reason ?? "continued" });
     if (reason !== undefined) return reason;
@@ -132,38 +121,19 @@ export class Broker {
   }
 
   /**
-   * Runs the replay of a commit as long as the users have not changed since that commit. Any client can name a position, and can
+   * Replays a commit as long as the users have not changed since that commit. Any client can name a position, and can
    * delay each step by reading slowly. It must get no message from a time at which a user had other permissions, or another tenant.
    */
-  *#whileUnchanged(users: readonly string[], { usersRevisionBefore }: Publication, steps: ReplaySteps): ReplaySteps {
+  *#replayPart(client: Subscriber, users: readonly string[], part: KeptPart): ReplaySteps {
     const { replica } = this.#options;
+    const steps = new Delivery(this.subscriptions.audienceOfClient(client), part, true).steps();
     const hasChanged = (user: string): boolean =>
-      (replica.userChangedAt(user || DEFAULT_USER) ?? Number.POSITIVE_INFINITY) > usersRevisionBefore;
+      (replica.userChangedAt(user || DEFAULT_USER) ?? Number.POSITIVE_INFINITY) > part.usersRevisionBefore;
     for (let checkedAt = -1; ; yield) {
       if (checkedAt !== this.last && users.some(hasChanged)) return "user-changed";
       checkedAt = this.last;
-      const step = steps.next();
-      if (step.done === true) return step.value;
+      if (steps.next().done === true) return undefined;
     }
-  }
-
-  *#replayCommit(client: Subscriber, tenant: number, commit: Publication): ReplaySteps {
-    const [{ replica }, { subscriptions }] = [this.#options, this];
-    const delivery = new Delivery(subscriptions.audienceOfClient(client), commit.index, true);
-    const interest = subscriptions.interestOf(client);
-    // The changes of other tenants may have left the change log already.
-    if (mayConcern(commit, interest) && (commit.tenantBits & tenantBit(tenant)) !== 0) {
-      const { flags, revision } = readKeyEvents(replica);
-      if (tenant === 0 && revision > commit.revisionBefore) return "key-events-changed";
-      for (const page of isWanted(interest, flags) ? changesOf(replica, commit) : []) {
-        if (page === undefined) return "change-log-full";
-        const changes = page.filter((change) => tenantOf(change) === tenant);
-        yield* delivery.sendKeyEvents(changes, flags);
-        yield;
-      }
-    }
-    yield* delivery.finish(commit.messages);
-    return undefined;
   }
 
   #receive(publication: Publication | undefined): void {
@@ -173,36 +143,21 @@ export class Broker {
       this.#recent.restart(publication === undefined ? replica.appliedIndex : publication.index - 1);
       if (publication === undefined) return;
     }
-    const { changes, flags } = this.#keyEventsOf(publication);
-    const changesOfTenants = byTenant(changes, tenantOf);
+    const { index, keyEventFlags } = publication;
     const messagesOfTenants = byTenant(publication.messages, ({ channel }) => tenantOfName(channel));
-    for (const tenant of new Set([...changesOfTenants.keys(), ...messagesOfTenants.keys()])) {
-      if (!subscriptions.hasTenant(tenant)) continue;
-      const [own, messages] = [changesOfTenants.get(tenant) ?? [], messagesOfTenants.get(tenant) ?? []];
-      const delivery = new Delivery(subscriptions.audienceOfTenant(tenant), publication.index, false);
-      const steps = function* (): Steps {
-        yield* delivery.sendKeyEvents(own, flags);
-        yield* delivery.finish(messages);
-      };
-      pushes.add(tenant, steps(), bytesOfChanges(own) + bytesOfMessages(messages));
+    for (const tenant of new Set([...publication.changes.keys(), ...messagesOfTenants.keys()])) {
+      const changes =
+        (isWanted(subscriptions.interest, tenant, keyEventFlags) && publication.changes.get(tenant)) || [];
+      const messages = messagesOfTenants.get(tenant) ?? [];
+      if (changes.length + messages.length === 0 || !subscriptions.hasTenant(tenant)) continue;
+      const part = { index, changes, keyEventFlags, messages };
+      const delivery = new Delivery(subscriptions.audienceOfTenant(tenant), part, false);
+      pushes.add(tenant, delivery.steps(), bytesOfChanges(changes) + bytesOfMessages(messages));
     }
     // A position may include this commit only now that its deliveries are queued.
     this.#recent.add(publication, messagesOfTenants);
   }
-
-  /** Reads the key changes of the newest commit, if a subscriber may want them. */
-  #keyEventsOf(commit: Publication): { readonly changes: readonly KeyChange[]; readonly flags?: string | undefined } {
-    const [{ onGap, replica }, { interest }] = [this.#options, this.subscriptions];
-    if (!mayConcern(commit, interest)) return { changes: [] };
-    const { flags, revision } = readKeyEvents(replica);
-    const pages = isWanted(interest, flags) ? [...changesOf(replica, commit)] : [];
-    if (pages.includes(undefined) || revision === Number.POSITIVE_INFINITY) onGap();
-    return { changes: pages.flatMap((page) => page ?? []), flags };
-  }
 }
-
-const mayConcern = ({ revision, revisionBefore }: Publication, { named, ofTenants, wild }: KeyInterest): boolean =>
-  revision > revisionBefore && named + ofTenants + wild > 0;
 
 function reportPorts({ replica, service }: BrokerOptions): ReportPorts {
   return {

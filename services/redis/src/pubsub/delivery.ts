@@ -1,14 +1,21 @@
 // Delivers one tenant's part of one commit: first the keyspace notifications, and then the published messages. A replay uses the same
 // code, so a subscriber gets the same messages in both ways.
-import type { CommitIndex } from "@quorate/core";
-import { type ByteString, isTenant, type KeyChange, type Message, tenantPrefix, withoutTenant } from "@quorate/machine";
+import {
+  type ByteString,
+  keyEventsIn,
+  type Message,
+  type Publication,
+  tenantPrefix,
+  withoutTenant,
+} from "@quorate/machine";
 import { encodeCommand } from "../module/resp.ts";
 import type { SubscriptionKind } from "../module/subscribers/totals.ts";
 import { ALL_KEY_EVENTS, KEY_CHANNELS, keyEventsOf } from "./key-events.ts";
 import type { Subscriber, SubscriberLink } from "./subscriber.ts";
 
-/** The approximate memory of a published message or a key change, in addition to its texts. */
+/** The approximate memory of a published message, and of a page of key changes, in addition to its texts. */
 const MESSAGE_BYTES = 100;
+const PAGE_BYTES = 48;
 /** The work after which a delivery yields, in characters compared with patterns, or in bytes sent. */
 const STEP_SIZE = 16 * 1024;
 
@@ -23,47 +30,48 @@ export interface Audience {
   matchers(): Iterable<readonly [pattern: ByteString, matches: Matcher]>;
 }
 
-export const tenantOf = ({ database }: KeyChange): number => (isTenant(database) ? database : 0);
+/** One tenant's part of a commit. */
+export interface Part extends Pick<Publication, "index" | "keyEventFlags" | "messages"> {
+  /** The pages of key changes. There are none if the audience wants no notifications. */
+  readonly changes: readonly ByteString[];
+}
 
 export const bytesOfMessages = (messages: readonly Message[]): number =>
   messages.reduce((sum, { channel, message }) => sum + MESSAGE_BYTES + channel.length + message.length, 0);
 
-export const bytesOfChanges = (changes: readonly KeyChange[]): number =>
-  changes.reduce((sum, { name }) => sum + MESSAGE_BYTES + name.length, 0);
+export const bytesOfChanges = (pages: readonly ByteString[]): number =>
+  pages.reduce((sum, page) => sum + PAGE_BYTES + page.length, 0);
 
 export class Delivery {
   readonly #audience: Audience;
-  readonly #index: CommitIndex;
+  readonly #part: Part;
   readonly #isReplay: boolean;
   /** The links that have got messages of this commit. */
   readonly #reached = new Set<SubscriberLink>();
 
-  constructor(audience: Audience, index: CommitIndex, isReplay: boolean) {
+  constructor(audience: Audience, part: Part, isReplay: boolean) {
     this.#audience = audience;
-    this.#index = index;
+    this.#part = part;
     this.#isReplay = isReplay;
   }
 
-  /** `flags` is the value of `notify-keyspace-events`, if it was set. It does not concern tenants. */
-  *sendKeyEvents(changes: readonly KeyChange[], flags: string | undefined): Steps {
-    for (const change of changes) {
+  *steps(): Steps {
+    const { changes, index, keyEventFlags, messages } = this.#part;
+    for (const change of keyEventsIn(changes)) {
       const prefix = tenantPrefix(change.database);
-      const chosen = prefix === "" ? flags : undefined;
+      // The parameter does not concern tenants.
+      const chosen = prefix === "" ? keyEventFlags : undefined;
       const beginning = chosen === undefined ? prefix + KEY_CHANNELS : "";
       for (const [channel, message] of keyEventsOf(change, chosen ?? ALL_KEY_EVENTS))
         yield* this.#publish({ channel: prefix + channel, message, isSharded: false }, beginning, change.key);
       yield;
     }
-  }
-
-  /** Sends the published messages, which end the commit. */
-  *finish(messages: readonly Message[]): Steps {
     for (const message of messages) {
       yield* this.#publish(message, "");
       yield;
     }
     for (const link of this.#reached) {
-      link.sendPosition(this.#index);
+      link.sendPosition(index);
       yield;
     }
   }
@@ -91,7 +99,7 @@ export class Delivery {
     let bytes = 0;
     for (const client of clients) {
       const { link } = client;
-      if (link !== undefined && !this.#isReplay && link.receivesAfter >= this.#index) continue;
+      if (link !== undefined && !this.#isReplay && link.receivesAfter >= this.#part.index) continue;
       if (key !== undefined && !client.maySee(key)) continue;
       if (link !== undefined) this.#reached.add(link);
       client.deliver(message);

@@ -3,10 +3,7 @@ import { keyEventsOf } from "./key-events.ts";
 
 it("a keyspace notification needs the letter of its event", () => {
   const of = (event: string, flags: string): readonly unknown[] =>
-    keyEventsOf(
-      { database: 0, event, name: "a", key: "a", isNew: true, isRemoved: false, revision: 1, index: 1, time: 0 },
-      flags,
-    );
+    keyEventsOf({ database: 0, event, key: "a", isNew: true }, flags);
   for (const [event, letter] of [
     ["set", "$"],
     ["lpush", "l"],

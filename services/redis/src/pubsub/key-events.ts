@@ -2,25 +2,13 @@
 //
 // Until `notify-keyspace-events` is set, clients get all notifications for which they subscribe by name. The parameter is part of the
 // replicated state, so a subscriber gets the same ones at each replica.
-import {
-  type ByteString,
-  bytesOf,
-  isTenant,
-  type KeyChange,
-  type Publication,
-  tenantOfName,
-  withoutTenant,
-} from "@quorate/machine";
-import type { RunningReplica } from "@quorate/server";
+import { type ByteString, isTenant, type KeyEvent, tenantOfName, withoutTenant } from "@quorate/machine";
 import { beginningOf, type SubscriptionKind } from "../module/subscribers/totals.ts";
 
 export const KEY_EVENTS = "notify-keyspace-events";
 export const ALL_KEY_EVENTS = "AKE";
 /** The beginning of the channels of all notifications. */
 export const KEY_CHANNELS = "__key";
-
-const QUERY = ["SETTING.GET", KEY_EVENTS].map(bytesOf);
-const PAGE_SIZE = 256;
 
 /** The numbers of subscriptions that can get notifications. */
 export interface KeyInterest {
@@ -42,36 +30,13 @@ export function keyInterestOf(kind: SubscriptionKind, name: ByteString): keyof K
   return isWild ? "wild" : undefined;
 }
 
-export const isWanted = ({ named, ofTenants, wild }: KeyInterest, flags: string | undefined): boolean =>
-  ofTenants > 0 || (flags === undefined ? named > 0 : flags !== "" && named + wild > 0);
+/** Whether any subscription can get the notifications of a tenant. `flags` is the value of the parameter, if it was set. */
+export const areSent = (tenant: number, flags: string | undefined): boolean => tenant !== 0 || flags !== "";
 
-/**
- * Reads the parameter from the local state. `revision` is that of the last change of a key before the parameter has changed. It is
- * infinite if the state cannot be read.
- */
-export function readKeyEvents(replica: RunningReplica): {
-  readonly flags: string | undefined;
-  readonly revision: number;
-} {
-  const outcome = replica.readStale(QUERY);
-  const [flags, revision] = outcome.kind === "reply" && outcome.reply.kind === "array" ? outcome.reply.items : [];
-  return {
-    flags: flags?.kind === "bulk" ? flags.value : undefined,
-    revision: revision?.kind === "integer" ? Number(revision.value) : Number.POSITIVE_INFINITY,
-  };
-}
-
-/** Yields the key changes of a commit in pages. The last page is undefined if the change log lacks some of them. */
-export function* changesOf(
-  { changes }: RunningReplica,
-  { revision, revisionBefore }: Publication,
-): Generator<readonly KeyChange[] | undefined, void> {
-  for (let next = revisionBefore + 1; next <= revision; ) {
-    const page = changes.page(next, Math.min(PAGE_SIZE, revision + 1 - next));
-    if (page.kind === "failure" || page.next <= next) return yield undefined;
-    yield page.changes;
-    next = page.next;
-  }
+/** Whether these subscriptions can get the notifications of a tenant. */
+export function isWanted({ named, ofTenants, wild }: KeyInterest, tenant: number, flags: string | undefined): boolean {
+  const count = tenant !== 0 ? ofTenants : flags === undefined ? named : named + wild;
+  return count > 0 && areSent(tenant, flags);
 }
 
 const CLASSES: readonly (readonly [letter: string, events: RegExp])[] = [
@@ -98,7 +63,7 @@ const classOf = (event: string): string => CLASSES.find(([, events]) => events.t
  * `notify-keyspace-events`.
  */
 export function keyEventsOf(
-  { database, event, isNew, key }: KeyChange,
+  { database, event, isNew, key }: KeyEvent,
   flags: string,
 ): readonly (readonly [ByteString, ByteString])[] {
   const index = isTenant(database) ? 0 : database;

@@ -3,7 +3,7 @@
 
 import { bytesOf } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
-import { ALL_KEY_EVENTS, KEY_EVENTS, readKeyEvents } from "../pubsub/key-events.ts";
+import { ALL_KEY_EVENTS, KEY_EVENTS } from "../pubsub/key-events.ts";
 
 const NAMES = ["maxmemory", "maxmemory-policy", "import-mode", "notify-keyspace-events"] as const;
 type ReplicatedParameter = (typeof NAMES)[number];
@@ -23,10 +23,10 @@ export function readLimit(replica: RunningReplica): Readonly<Record<"maxmemory" 
 }
 
 export function readParameter(replica: RunningReplica, name: ReplicatedParameter): string {
-  if (name === KEY_EVENTS) return readKeyEvents(replica).flags ?? ALL_KEY_EVENTS;
-  if (name !== "import-mode") return readLimit(replica)[name];
+  if (name !== "import-mode" && name !== KEY_EVENTS) return readLimit(replica)[name];
   const outcome = replica.readStale(["SETTING.GET", name].map(bytesOf));
-  return outcome.kind === "reply" && outcome.reply.kind === "bulk" ? outcome.reply.value : "no";
+  if (outcome.kind === "reply" && outcome.reply.kind === "bulk") return outcome.reply.value;
+  return name === KEY_EVENTS ? ALL_KEY_EVENTS : "no";
 }
 
 /**

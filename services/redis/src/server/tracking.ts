@@ -10,6 +10,7 @@ import {
   byteString,
   copyOf,
   isReserved,
+  isTenant,
   type KeyChange,
   keysOf,
   packList,
@@ -21,7 +22,6 @@ import {
   withoutTenant,
 } from "@quorate/machine";
 import type { RunningReplica, Words } from "@quorate/server";
-import { bytesOfChanges, tenantOf } from "../pubsub/delivery.ts";
 import { byTenant, type Pushes } from "../pubsub/pushes.ts";
 import type { Subscriptions } from "../pubsub/subscriptions.ts";
 import { array, bulk, integer } from "./replies.ts";
@@ -433,3 +433,9 @@ function decrement(counts: ByteMap<number>, key: ByteString, by = 1): boolean {
   else counts.delete(key);
   return count <= 0;
 }
+
+const tenantOf = ({ database }: KeyChange): number => (isTenant(database) ? database : 0);
+
+/** Estimates the memory of decoded key changes. */
+const bytesOfChanges = (changes: readonly KeyChange[]): number =>
+  changes.reduce((sum, { name }) => sum + 100 + name.length, 0);

@@ -8,7 +8,6 @@ import type { ByteString } from "../../base/byte-string.ts";
 import { type Arguments, NO_KEYS } from "../../base/command.ts";
 import { isTenant } from "../../base/database-names.ts";
 import { errors, syntaxError, wrongArity } from "../../base/errors.ts";
-import { Unpacker, varint } from "../../base/packing.ts";
 import { array, bulk, integer, NULL, OK, type Reply } from "../../base/reply.ts";
 import { dataBytes } from "../../keys/databases.ts";
 import { exceedsLimit } from "../../keys/eviction.ts";
@@ -42,17 +41,11 @@ export function stepLimitArgument(arg: ByteString): number {
 /** The record in which an import stores its position in the source. The end of import mode deletes it. */
 export const IMPORT_POSITION = { kind: { name: "settings" }, key: "import" } as const;
 
-/**
- * The record with the last revision before the setting of keyspace notifications has changed, and with its value. Only servers use
- * the setting.
- */
+/** The record with the flags of keyspace notifications. It is missing by default. Only servers use the setting. */
 const KEY_EVENTS = { kind: IMPORT_POSITION.kind, key: "key-events" } as const;
-const DEFAULT = "DEFAULT";
 
-function readKeyEvents(context: KernelContext): { readonly revision: number; readonly flags: ByteString } {
-  const from = new Unpacker(context.records(KEY_EVENTS.kind).get(KEY_EVENTS.key) ?? varint(0) + DEFAULT);
-  return { revision: from.varint(), flags: from.rest() };
-}
+export const readKeyEventFlags = (context: KernelContext): ByteString | undefined =>
+  context.records(KEY_EVENTS.kind).peek(KEY_EVENTS.key);
 
 const SETTINGS: readonly Setting[] = [
   {
@@ -113,14 +106,14 @@ const SETTINGS: readonly Setting[] = [
     name: "notify-keyspace-events",
     valueCount: 1,
     get(context) {
-      const { flags, revision } = readKeyEvents(context);
-      return array([flags === DEFAULT ? NULL : bulk(flags), integer(revision)]);
+      const flags = readKeyEventFlags(context);
+      return flags === undefined ? NULL : bulk(flags);
     },
-    set(context, [value]) {
-      const flags = word(value) === "default" ? DEFAULT : value!;
-      if (flags !== DEFAULT && !/^[KEAg$lshzxetdn]{0,16}$/.test(flags)) throw syntaxError();
-      if (flags !== readKeyEvents(context).flags)
-        context.records(KEY_EVENTS.kind).put(KEY_EVENTS.key, varint(context.meta.revision) + flags);
+    set(context, [flags]) {
+      const records = context.records(KEY_EVENTS.kind);
+      if (word(flags) === "default") records.delete(KEY_EVENTS.key);
+      else if (/^[KEAg$lshzxetdn]{0,16}$/.test(flags!)) records.put(KEY_EVENTS.key, flags!);
+      else throw syntaxError();
     },
   },
 ];
@@ -143,7 +136,7 @@ export const settingCommands: BuiltInFamily = {
       flags: ["readonly", "fast"],
       keys: NO_KEYS,
       summary:
-        "Returns a setting of the cluster. `memory-limit` returns the limit in bytes, the eviction policy, the current size of the keys and values, and the number of evicted keys; a key counts with its name, its value and 64 bytes. `step-limit` returns the limit of the calling user, and the setting of the cluster. In Byzantine mode, the default step limit depends on the member's stake, and a read shows the limit of an average member. `rate-limit` returns the bytes per second, and `import-mode` yes or no. `notify-keyspace-events` returns its flags, or null by default, and the last revision before they changed.",
+        "Returns a setting of the cluster. `memory-limit` returns the limit in bytes, the eviction policy, the current size of the keys and values, and the number of evicted keys; a key counts with its name, its value and 64 bytes. `step-limit` returns the limit of the calling user, and the setting of the cluster. In Byzantine mode, the default step limit depends on the member's stake, and a read shows the limit of an average member. `rate-limit` returns the bytes per second, and `import-mode` yes or no. `notify-keyspace-events` returns its flags, or null by default.",
       syntax: `SETTING.GET <${NAMES.join(" | ")}>`,
       examples: [
         { run: "SET a 1", reply: "OK" },
