@@ -1,6 +1,6 @@
 // Broken rules of the reports of subscribers.
-import { SubscriberReports } from "@quorate/redis/subscriber-reports";
-import { subscribersInCrashes } from "../src/scenario/named/subscribers.ts";
+import { ShareDoubts, SubscriberReports } from "@quorate/redis/subscriber-reports";
+import { subscribersAtOneMember, subscribersInCrashes } from "../src/scenario/named/subscribers.ts";
 import { type Canary, replace } from "./canary.ts";
 
 const scenario = () => subscribersInCrashes;
@@ -17,7 +17,19 @@ export const SUBSCRIBER_CANARIES: readonly Canary[] = [
     name: "failed-replica-counts",
     about: "no replica doubts the subscribers of a failed one",
     scenario,
-    sabotage: () => replace(SubscriberReports.prototype, "check", () => undefined),
+    sabotage: () => replace(ShareDoubts.prototype, "check", () => undefined),
+    report: /subscribers: too many/,
+  },
+  {
+    name: "doubts-need-a-server",
+    about: "only members with a Redis server doubt the subscribers of a failed one",
+    scenario: () => subscribersAtOneMember,
+    sabotage() {
+      const { check } = ShareDoubts.prototype;
+      return replace(ShareDoubts.prototype, "check", function (this: ShareDoubts) {
+        this.ports.askSeries(this.ports.self().number!, (series) => void (series === undefined || check.call(this)));
+      });
+    },
     report: /subscribers: too many/,
   },
 ];

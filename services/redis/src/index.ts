@@ -25,6 +25,9 @@ export const redisService: Service<"redis", RedisSettings> = {
   name: "redis",
   module: redisModule,
   extension: redisExtension,
+  async start({ replica }) {
+    (await import("./pubsub/share-watch.ts")).shareWatchOf(replica);
+  },
   server: {
     title: "Redis",
     clients: "Redis clients",

@@ -3,26 +3,23 @@
 //
 // Guarantee: a subscriber gets the messages of consecutive commits, each once. If this replica cannot keep that up, it calls `onGap`
 // before it delivers a later message.
-import { randomBytes } from "node:crypto";
-import { performance } from "node:perf_hooks";
 import type { CommitIndex } from "@quorate/core";
-import { bytesOf, DEFAULT_USER, type Publication, tenantOfName, utf8 } from "@quorate/machine";
-import { type Counter, DEFAULT_DEADLINE_MS, type Instruments, type RunningReplica } from "@quorate/server";
+import { DEFAULT_USER, type Publication, tenantOfName } from "@quorate/machine";
+import { type Counter, type Instruments, type RunningReplica } from "@quorate/server";
 import { SUBSCRIPTIONS_BYTES_MAX } from "../module/subscribers/shares.ts";
 import { bytesOfChanges, bytesOfMessages, Delivery } from "./delivery.ts";
 import { isWanted } from "./key-events.ts";
 import { byTenant, type Pushes } from "./pushes.ts";
 import { type KeptPart, RecentCommits, type Shortfall } from "./recent-commits.ts";
 import type { Subscriber, SubscriberLink } from "./subscriber.ts";
-import { type ReportPorts, SubscriberReports } from "./subscriber-reports.ts";
+import { type ShareWatch, shareWatchOf } from "./share-watch.ts";
+import { SubscriberReports } from "./subscriber-reports.ts";
 import { Subscriptions } from "./subscriptions.ts";
 
 export interface BrokerOptions {
   readonly replica: RunningReplica;
   readonly pushes: Pushes;
   readonly instruments: Instruments;
-  /** The name under which the server passes the requests of other members to `answer`. */
-  readonly service: string;
   /** Must remove all subscribers, because the replica has passed over commits, or repeats some. */
   onGap(): void;
 }
@@ -41,12 +38,11 @@ export type GapReason = Shortfall | "behind" | "user-changed";
 
 type ReplaySteps = Generator<undefined, GapReason | undefined>;
 
-const SERIES_REQUEST = "subscribers";
-
 export class Broker {
   readonly subscriptions: Subscriptions;
   readonly reports: SubscriberReports;
   readonly #options: BrokerOptions;
+  readonly #watch: ShareWatch;
   readonly #recent: RecentCommits;
   readonly #replays: Counter;
   readonly #stopListening: () => void;
@@ -54,7 +50,8 @@ export class Broker {
   constructor(options: BrokerOptions) {
     const { instruments, replica } = (this.#options = options);
     const { memory } = replica.connections.gate;
-    this.reports = new SubscriberReports(reportPorts(options));
+    this.#watch = shareWatchOf(replica);
+    this.reports = this.#watch.reports = new SubscriberReports(this.#watch.ports);
     this.subscriptions = new Subscriptions(
       memory,
       Math.min(memory.bytesMax / 2, SUBSCRIPTIONS_BYTES_MAX),
@@ -84,11 +81,6 @@ export class Broker {
     return this.#options.pushes.isBehind(tenant) ? undefined : this.last;
   }
 
-  /** Answers the request of another member, if it concerns Pub/Sub. */
-  answer(request: unknown): string | undefined {
-    return request === SERIES_REQUEST ? this.reports.series : undefined;
-  }
-
   /** Call it every second. */
   check(): void {
     this.reports.check();
@@ -98,6 +90,7 @@ export class Broker {
   close(): void {
     this.#stopListening();
     this.reports.close();
+    if (this.#watch.reports === this.reports) this.#watch.reports = undefined;
     this.subscriptions.close();
     this.#recent.restart(this.last);
   }
@@ -157,29 +150,4 @@ export class Broker {
     // A position may include this commit only now that its deliveries are queued.
     this.#recent.add(publication, messagesOfTenants);
   }
-}
-
-function reportPorts({ replica, service }: BrokerOptions): ReportPorts {
-  return {
-    self: () => ({
-      number: replica.number,
-      isMember: replica.role === "member",
-      observer: replica.role === "observer" ? utf8(replica.name) : "",
-    }),
-    submit(words, answer) {
-      const submission = { words: words.map(bytesOf), user: "", notAfter: replica.now() + DEFAULT_DEADLINE_MS };
-      // With an origin of their own, reports do not wait behind the postponed commands of others.
-      replica.submit({ ...submission, origin: this }, (outcome) =>
-        answer(outcome.kind === "reply" ? outcome.reply : undefined),
-      );
-    },
-    query(words) {
-      const outcome = replica.readStale(words.map(bytesOf));
-      return outcome.kind === "reply" ? outcome.reply : undefined;
-    },
-    askSeries: (member, answer) => void replica.peers.request(service, member, SERIES_REQUEST).then(answer),
-    newSeries: () => randomBytes(9).toString("base64url"),
-    now: () => performance.now(),
-    after: (delay, run) => void (delay === 0 ? setImmediate(run) : setTimeout(run, delay).unref()),
-  };
 }

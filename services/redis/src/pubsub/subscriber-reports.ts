@@ -1,5 +1,5 @@
-// Keeps one server's numbers of subscribers in the replicated state (module/subscribers/shares.ts), and doubts those of failed
-// servers. It does no I/O itself, so that the simulator runs it too.
+// Keeps one server's numbers of subscribers in the replicated state (module/subscribers/shares.ts), and lets a member doubt those of
+// failed servers. It does no I/O itself, so that the simulator runs it too.
 //
 // One report is under way at a time. It has the current numbers of the names that have changed, and is repeated until it is applied.
 // The tenants take turns in filling it.
@@ -14,7 +14,7 @@ export interface ReportPorts {
   submit(words: readonly ByteString[], answer: (reply: Reply | undefined) => void): void;
   /** Reads the local state. */
   query(words: readonly ByteString[]): Reply | undefined;
-  /** Asks the server of another member for its `series`. Any other answer means that the server has failed. */
+  /** Asks a member, possibly this one, for the `series` of its server. Any other answer means that the server has failed. */
   askSeries(member: MemberNumber, answer: (series: unknown) => void): void;
   /** Returns a name of at most 16 bytes that this replica has never used. */
   newSeries(): ByteString;
@@ -123,19 +123,13 @@ export class SubscriberReports {
     return this.#lanes.get(tenant)?.changed.has(key) === true || this.#batch.some((each) => each.key === key);
   }
 
-  /** Answers a doubt of the own share, and doubts the shares of failed servers. Call it every second. */
+  /** Answers a doubt of the own share. Call it every second. */
   check(): void {
     const ports = this.#ports;
     if (this.#state === "sent" && ports.now() - this.#sentAt >= ANSWER_MS) this.#retry();
-    const [shares, self] = [sharesIn(ports.query(["SUBSCRIBERS.LIST"])), ports.self()];
-    let isTrusted = false;
-    for (const { isDoubted, number, replica, series } of shares) {
-      if (isDoubted) continue;
-      const doubt = (): void => ports.submit(["SUBSCRIBERS.DOUBT", String(replica), series], () => {});
-      if (replica === self.number && series === this.series) isTrusted = number >= this.#base && self.observer === "";
-      else if (self.isMember && replica === self.number) doubt();
-      else if (self.isMember) ports.askSeries(replica, (answer) => void (answer === series || doubt()));
-    }
+    const self = ports.self();
+    const own = readShares(ports).find(({ replica, series }) => replica === self.number && series === this.series);
+    const isTrusted = own?.isDoubted === false && own.number >= this.#base && self.observer === "";
     if (isTrusted) return;
     if (this.#counts.size > 0) {
       this.#needsRenewal = true;
@@ -277,10 +271,30 @@ export class SubscriberReports {
   }
 }
 
-function sharesIn(reply: Reply | undefined) {
+/** Doubts the shares of failed servers. Each replica has one, even if it runs no server. */
+export class ShareDoubts {
+  readonly ports: ReportPorts;
+
+  constructor(ports: ReportPorts) {
+    this.ports = ports;
+  }
+
+  /** Call it every second. */
+  check(): void {
+    const { ports } = this;
+    if (!ports.self().isMember) return;
+    for (const { isDoubted, replica, series } of readShares(ports)) {
+      if (isDoubted) continue;
+      const doubt = (): void => ports.submit(["SUBSCRIBERS.DOUBT", String(replica), series], () => {});
+      ports.askSeries(replica, (answer) => void (answer === series || doubt()));
+    }
+  }
+}
+
+function readShares(ports: ReportPorts) {
   const itemsOf = (each: Reply | undefined): readonly Reply[] => (each?.kind === "array" ? each.items : []);
   const integerOf = (each: Reply | undefined): number => (each?.kind === "integer" ? Number(each.value) : 0);
-  return itemsOf(reply)
+  return itemsOf(ports.query(["SUBSCRIBERS.LIST"]))
     .map(itemsOf)
     .map(([replica, series, number, isDoubted]) => ({
       replica: integerOf(replica),

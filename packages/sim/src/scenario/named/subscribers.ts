@@ -1,8 +1,9 @@
-// The numbers of subscribers during faults. Each simulated process runs the reports of a real server, while clients subscribe and
-// unsubscribe. The numbers in the newest state must include each confirmed subscriber, and none that has been gone for too long.
+// The numbers of subscribers during faults. Each simulated process runs the doubts of a real replica and the reports of a real server,
+// while clients subscribe and unsubscribe.
+// The numbers in the newest state must include each confirmed subscriber, and none that has been gone for too long.
 import { encodeCommand, type MemberNumber, type Millis } from "@quorate/core";
 import type { Machine, Reply } from "@quorate/machine";
-import { type ReportPorts, SubscriberReports } from "@quorate/redis/subscriber-reports";
+import { type ReportPorts, ShareDoubts, SubscriberReports } from "@quorate/redis/subscriber-reports";
 import type { Fault, TimedFault } from "../../fault/fault.ts";
 import { listOf, wordsOf } from "../../machine/words.ts";
 import type { Rng } from "../../rng.ts";
@@ -37,10 +38,10 @@ function query({ machine }: Replica, words: readonly string[]): Reply | undefine
   return "reply" in answer ? answer.reply : undefined;
 }
 
-/** The server of one process of a replica. */
+/** One process of a replica. It has no `reports` if it runs no Redis server. */
 class Server {
   readonly replica: Replica;
-  readonly reports: SubscriberReports;
+  readonly reports: SubscriberReports | undefined;
   readonly subscriptions: Subscription[] = [];
   failedAt: Millis = NEVER;
   /** The last time at which the replica was seen without a quorum. */
@@ -51,26 +52,30 @@ class Server {
   /** The commit that the replica must reach next, and the time at which it was the newest. */
   #target = { index: 0, since: NEVER };
 
-  constructor(run: ScenarioRun, replica: Replica, rng: Rng, askSeries: ReportPorts["askSeries"]) {
+  constructor(run: ScenarioRun, replica: Replica, rng: Rng, askSeries: ReportPorts["askSeries"], isServing: boolean) {
     this.#run = run;
     this.replica = replica;
     this.#machine = replica.machine;
     const { self } = replica;
     const observer = () => replica.machine.membership.observers.find(({ number }) => number === self)?.name ?? "";
-    this.reports = new SubscriberReports({
+    const ports: ReportPorts = {
       self: () => ({ number: self, isMember: replica.runtime?.role === "member", observer: observer() }),
       submit: (words, answer) => this.#submit(words, answer, rng),
       query: (words) => query(replica, words),
-      askSeries: (member, answer) => askSeries(member, (series) => this.#after(0, () => answer(series))),
+      askSeries: (member, answer) =>
+        member === self ? answer(this.reports?.series) : askSeries(member, (series) => this.#after(0, () => answer(series))),
       newSeries: () => rng.integer(2 ** 30).toString(36),
       now: () => run.now,
       after: (delay, action) => this.#after(delay, action),
-    });
-    const check = (): void => {
-      this.reports.check();
-      this.#after(1000, check);
     };
-    this.#after(rng.integer(1000), check);
+    this.reports = isServing ? new SubscriberReports(ports) : undefined;
+    for (const part of [this.reports, new ShareDoubts(ports)]) {
+      const repeat = (): void => {
+        part?.check();
+        this.#after(1000, repeat);
+      };
+      this.#after(rng.integer(1000), repeat);
+    }
   }
 
   get isRunning(): boolean {
@@ -109,8 +114,8 @@ class Server {
       if (now - since >= PATIENCE_MS) this.troubleAt = now;
       confirm(now);
     };
-    this.reports.count("channel", channel, more);
-    if (this.reports.whenCounted(0, done) === undefined) done();
+    this.reports!.count("channel", channel, more);
+    if (this.reports!.whenCounted(0, done) === undefined) done();
   }
 
   /** Some commands are refused, and some replies are lost, although the replica has a quorum. */
@@ -138,8 +143,15 @@ class Server {
   }
 }
 
-/** Starts the servers, their clients and the checks. The clients change nothing after `quietAt`. */
-function startSubscribers(run: ScenarioRun, quietAt: Millis = NEVER): void {
+interface Layout {
+  /** The clients change nothing after this time. */
+  readonly quietAt?: Millis;
+  /** Whether a process of this replica that starts now runs a Redis server. */
+  readonly hasServer?: (member: MemberNumber) => boolean;
+}
+
+/** Starts the servers, their clients and the checks. */
+function startSubscribers(run: ScenarioRun, { quietAt = NEVER, hasServer = () => true }: Layout = {}): void {
   const rng = run.world.rng.fork("subscribers");
   const servers: Server[] = [];
   const serverOf = (member: MemberNumber) => servers.find((each) => each.isRunning && each.replica.self === member);
@@ -150,7 +162,7 @@ function startSubscribers(run: ScenarioRun, quietAt: Millis = NEVER): void {
     const server = serverOf(member);
     // A single link can fail, so that a replica with a quorum is doubted.
     const isHeard = server?.isLagging === false && (run.now > quietAt || !rng.chance(0.1));
-    run.after(isHeard ? 20 : 1000, () => answer(isHeard ? server.reports.series : undefined));
+    run.after(isHeard ? 20 : 1000, () => answer(isHeard ? server.reports?.series : undefined));
   }
 
   function checkNumbers(): void {
@@ -179,7 +191,7 @@ function startSubscribers(run: ScenarioRun, quietAt: Millis = NEVER): void {
 
   function act(): void {
     const server = serverOf(rng.pick(run.replicas).self);
-    if (server === undefined || server.replica.isPaused) return;
+    if (server?.reports === undefined || server.replica.isPaused) return;
     const open = server.subscriptions.filter(({ hasEnded }) => !hasEnded);
     if (rng.integer(12) < open.length) server.unsubscribe(rng.pick(open));
     else server.subscribe(rng.pick(CHANNELS));
@@ -189,7 +201,7 @@ function startSubscribers(run: ScenarioRun, quietAt: Millis = NEVER): void {
     for (const server of servers) server.sample();
     for (const replica of run.remaining()) {
       const isServing = replica.runtime?.role === "member" || replica.runtime?.role === "observer";
-      if (isServing && serverOf(replica.self) === undefined) servers.push(new Server(run, replica, rng, askSeries));
+      if (isServing && serverOf(replica.self) === undefined) servers.push(new Server(run, replica, rng, askSeries, hasServer(replica.self)));
     }
     if (!servers.some((each) => each.isRunning && each.troubleAt < run.now)) outageAt = run.now;
     checkNumbers();
@@ -258,24 +270,40 @@ const subscribersInChanges = withFaults({
   ],
 });
 
-const idleSubscribers = defineScenario({
-  name: "idle-subscribers",
-  about: "subscribers that change nothing cause no commit, and still count",
-  workload: NO_CLIENTS,
-  chaosMs: [30_000, 30_000],
-  script(run) {
-    startSubscribers(run, 3000);
-    run.after(8000, () => {
-      const { highest } = run.recorder;
-      run.after(20_000, () => run.note("commits", run.recorder.highest - highest));
-    });
-  },
-  check: (run) => [...expectNote(run, "commits", { most: 0 }), ...expectNote(run, "exact numbers", { least: 1000 })],
+export const subscribersAtOneMember: Scenario = withFaults({
+  name: "subscribers-at-one-member",
+  about: "the numbers of subscribers stay true if the only member with a Redis server crashes, or restarts without it",
+  faults: [
+    at(4000, { verb: "crash", member: 0, power: true }),
+    at(15_000, { verb: "restart", member: 0 }),
+    at(24_000, { verb: "reboot", member: 0 }),
+  ],
+  script: (run) => startSubscribers(run, { hasServer: (member) => member === 0 && run.now < 24_000 }),
 });
+
+const idle = (name: string, about: string, layout: Layout = {}): Scenario =>
+  defineScenario({
+    name,
+    about,
+    workload: NO_CLIENTS,
+    chaosMs: [30_000, 30_000],
+    script(run) {
+      startSubscribers(run, { ...layout, quietAt: 3000 });
+      run.after(8000, () => {
+        const { highest } = run.recorder;
+        run.after(20_000, () => run.note("commits", run.recorder.highest - highest));
+      });
+    },
+    check: (run) => [...expectNote(run, "commits", { most: 0 }), ...expectNote(run, "exact numbers", { least: 1000 })],
+  });
 
 export const SUBSCRIBERS: readonly Scenario[] = [
   subscribersInCrashes,
   subscribersInSnapshots,
   subscribersInChanges,
-  idleSubscribers,
+  subscribersAtOneMember,
+  idle("idle-subscribers", "subscribers that change nothing cause no commit, and still count"),
+  idle("idle-subscribers-at-one-member", "idle subscribers cause no commit if only one member runs a Redis server", {
+    hasServer: (member) => member === 0,
+  }),
 ];
