@@ -1,18 +1,27 @@
 import type { Command } from "@quorate/core";
-import { integer } from "@quorate/machine";
+import { array, bulk, byteString, integer, type Reply } from "@quorate/machine";
 import type { RunningReplica } from "@quorate/server";
 import { expect, it } from "vitest";
 import { CandidateReports } from "./candidate-reports.ts";
 
 function memberWith({ areMembersSelected = true, signedCommands = 1 } = {}) {
   const clock = { now: 0 };
+  /** The replicas to which the only user is bound. */
+  const bindings = ["paris"];
+  const replyTo = (name: string): Reply =>
+    name === "USER.SIGNED"
+      ? integer(signedCommands)
+      : name === "USER.LIST"
+        ? array([bulk("shop")])
+        : { kind: "map", entries: [[bulk("members"), array(bindings.map((each) => bulk(each)))]] };
   const replica = {
     areMembersSelected,
+    usersRevision: 1,
     commands: new Map([
       ["eth.ready", { flags: ["overtakes"] }],
       ["eviction.touch", { flags: [] }],
     ]),
-    readStale: () => ({ kind: "reply", reply: integer(signedCommands) }),
+    readStale: ([name]: Uint8Array[]) => ({ kind: "reply", reply: replyTo(byteString(name!)) }),
   };
   const reports = new CandidateReports(replica as unknown as RunningReplica, () => clock.now);
   /**
@@ -23,7 +32,7 @@ function memberWith({ areMembersSelected = true, signedCommands = 1 } = {}) {
     const command = { user, words: line.split(" ").map((word) => Buffer.from(word)) } as unknown as Command;
     return Array.from({ length: 100 }).filter(() => reports.refusal(from, command) === undefined).length;
   };
-  return { clock, written };
+  return { bindings, clock, replica, written };
 }
 
 it("a member writes two reports a second for each candidate, and no other command without a user", () => {
@@ -34,6 +43,25 @@ it("a member writes two reports a second for each candidate, and no other comman
   expect(written(5)).toBe(2);
   clock.now += 3_600_000;
   expect(written(5)).toBe(8);
+});
+
+it("a candidate reports subscribers only while a user is bound to it", () => {
+  const { bindings, replica, written } = memberWith();
+  const counts = () => ["paris", "rome"].map((name, at) => written(at, `SUBSCRIBERS.REPORT ${name} a 1 0`));
+  expect(counts()).toEqual([100, 0]);
+  bindings.pop();
+  expect(counts()).toEqual([0, 0]);
+  bindings.push("rome");
+  replica.usersRevision++;
+  expect(counts()).toEqual([0, 100]);
+});
+
+it("reports of subscribers are limited by their size, and leave the candidate its other reports", () => {
+  const { clock, written } = memberWith();
+  const reportOf = (bytes: number): string => `SUBSCRIBERS.REPORT paris a 1 0 channel ${"x".repeat(bytes)} 1`;
+  expect([written(5, reportOf(1_000_000)), written(5, reportOf(40_000)), written(5)]).toEqual([0, 12, 8]);
+  clock.now += 1000;
+  expect(written(5, reportOf(40_000))).toBe(3);
 });
 
 it("observers have no such limit without stake, or outside signed-command mode", () => {

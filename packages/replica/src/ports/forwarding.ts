@@ -22,7 +22,13 @@ const UNKNOWN: Outcome = {
   why: "this observer got no result for the command that it forwarded",
 };
 
-const failed = (text: string): Outcome => ({
+/** The origin of forwarded reports of subscribers. If they are postponed, the member's own reports must not wait behind them. */
+const SUBSCRIBER_REPORTS = {};
+
+export const isSubscriberReport = (words: Words): boolean =>
+  words.length > 1 && byteString(words[0]!) === "SUBSCRIBERS.REPORT";
+
+export const failed = (text: string): Outcome => ({
   kind: "reply",
   reply: { kind: "error", text },
   index: 0,
@@ -31,14 +37,14 @@ const failed = (text: string): Outcome => ({
 
 /**
  * Executes a command that an observer has forwarded, like a command of a local client. It comes from one of the observers that
- * `senders` names. `limit` may refuse the command by returning an error reply.
+ * `senders` names. `limit` may refuse the command by returning an outcome.
  */
 export function execute(
   replica: RunningReplica,
   senders: readonly ByteString[],
   bytes: Uint8Array,
   answer: (result: Forwarded) => void,
-  limit: (command: Command) => string | undefined,
+  limit: (command: Command) => Outcome | undefined,
 ): void {
   const command = decodeCommand(bytes);
   if (isRejection(command)) {
@@ -46,10 +52,12 @@ export function execute(
     return;
   }
   const isShort = replica.pressure !== "none" && addsData(replica, command.words);
-  const refusal = isShort ? OUT_OF_SPACE : (forwardingRefusal(replica, command, senders) ?? limit(command));
+  const text = isShort ? OUT_OF_SPACE : forwardingRefusal(replica, command, senders);
+  const refusal = text === undefined ? limit(command) : failed(text);
   const writer = command.user === "" ? replica : replica.connections.signedCommands;
-  if (refusal !== undefined) answer(forwardedOf(failed(refusal)));
-  else writer.submit(command as Submission, (outcome) => answer(forwardedOf(outcome)));
+  const submission = isSubscriberReport(command.words) ? { ...command, origin: SUBSCRIBER_REPORTS } : command;
+  if (refusal !== undefined) answer(forwardedOf(refusal));
+  else writer.submit(submission as Submission, (outcome) => answer(forwardedOf(outcome)));
 }
 
 /**
