@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import * as light from "@quorate/client/light";
 import type { StakeReport } from "@quorate/ledger/stake";
-import { freeOffset, freePorts, temporaryDirectory, waitUntil } from "@quorate/test-kit";
+import { freeOffset, freePorts, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
 import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { consoleExamples, outputPattern } from "./console-examples.ts";
@@ -75,7 +75,7 @@ async function startLocal(flags: string, count: number) {
     keepRunning(run.split(" ").slice(1));
     await prints("stake list", /paris +member +1000 /);
   };
-  return { directory, env, prints, quorate, runCandidate, urlOf };
+  return { directory, env, offset, prints, quorate, runCandidate, urlOf };
 }
 
 it("the commands and the light client of docs/stake.md show the real output", OPTIONS, async () => {
@@ -118,14 +118,14 @@ it(
   "in signed-command mode, a key user stakes at any replica, and a bound user writes while its replica has a seat",
   OPTIONS,
   async () => {
-    const { directory, env, prints, quorate, runCandidate, urlOf } = await startLocal(
+    const { directory, env, offset, prints, quorate, runCandidate, urlOf } = await startLocal(
       "--ledger --candidates 4 --admin",
       4,
     );
     expect(await quorate("stake list")).toContain("QUORATE_TOKEN");
     env["QUORATE_USER_KEY"] = join(directory, "admin.key");
     const token = "7c1f0e9a52d84b36".repeat(2);
-    expect(await quorate(`call USER.SET shop MEMBER r4 TOKEN ${token} +@read +@write`)).toBe("OK");
+    expect(await quorate(`call USER.SET shop MEMBER r4 TOKEN ${token} +@read +@write +@pubsub`)).toBe("OK");
     const atR4 = { QUORATE_URL: urlOf(4) };
     const asShop = { ...atR4, QUORATE_USER_KEY: "", QUORATE_USER: "shop", QUORATE_TOKEN: token };
     await prints("call SET a 1", /^OK$/, asShop);
@@ -133,6 +133,11 @@ it(
     await runCandidate();
     await prints("call SET a 2", /NOPERM .*observers forward only the commands of key users/, asShop);
     expect(await quorate("call GET a", asShop)).toMatch(/^"\d"$/);
+    // The subscribers of a candidate without a seat count too.
+    const subscriber = await RespClient.connect(7004 + offset);
+    await subscriber.run("AUTH", "shop", token);
+    await subscriber.run("SUBSCRIBE", "news");
+    await prints("call PUBSUB NUMSUB news", /\(integer\) 1$/);
     expect(await quorate("stake bond 500 r4", atR4)).toContain("500 ether are bonded");
     await prints("call SET a 3", /^OK$/, asShop);
     expect(await quorate("stake bond 1 paris", asShop)).toContain("1 ether are bonded");

@@ -82,6 +82,8 @@ export interface Access {
   readonly anonymousStamp: SignInStamp | undefined;
   /** Returns the permissions of a user, or undefined if the user does not exist. */
   permissionsOf(user: string): Permissions | undefined;
+  /** Returns the step quota of the user's tenant, in steps per second; 0 if there is none. */
+  tenantStepsOf(user: string): number;
   /**
    * Counts a connection against the limit of the user's tenant, and returns a function to call when the connection closes. Throws
    * a `CommandError` if the tenant has too many connections.
@@ -248,6 +250,10 @@ class ReplicatedAccess implements Access {
 
   permissionsOf(user: string): Permissions | undefined {
     return user === "" ? undefined : this.#users.find(user)?.permissions;
+  }
+
+  tenantStepsOf(user: string): number {
+    return user === "" ? 0 : (this.#users.find(user)?.tenantSteps ?? 0);
   }
 
   connect(user: string): () => void {

@@ -10,6 +10,8 @@ const NAME_CHARACTERS_MAX = 64;
 export interface KnownUser extends User {
   readonly permissions: Permissions;
   readonly tenantName: string | undefined;
+  /** The step quota of the user's tenant; 0 if there is none. */
+  readonly tenantSteps: number;
   /** An id that distinguishes this user from earlier and later users of the same name. */
   readonly id: number | undefined;
   readonly keys: readonly string[];
@@ -98,8 +100,8 @@ export class UserDirectory {
     if (fields === undefined) return undefined;
     const rules = fields.get("rules");
     const tenantName = textIn(fields.get("tenant")) || undefined;
-    const tenant =
-      tenantName === undefined ? 0 : integerIn(fieldsIn(this.#query("TENANT.GET", tenantName))?.get("database"));
+    const tenantFields = tenantName === undefined ? undefined : fieldsIn(this.#query("TENANT.GET", tenantName));
+    const tenant = integerIn(tenantFields?.get("database"));
     if (tenantName !== undefined && tenant === 0) return undefined;
     const user: User = {
       name,
@@ -116,6 +118,7 @@ export class UserDirectory {
       ...user,
       permissions: new Permissions(user),
       tenantName,
+      tenantSteps: integerIn(tenantFields?.get("steps-max")),
       id: replica.userId(name),
       keys: textsIn(fields.get("keys")),
       isBoundHere: textsIn(fields.get("members")).includes(replica.name),

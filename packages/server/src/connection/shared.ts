@@ -59,6 +59,7 @@ function trusting(users: Access): Access {
     anonymous: "",
     anonymousStamp: undefined,
     permissionsOf: (user) => users.permissionsOf(user),
+    tenantStepsOf: (user) => users.tenantStepsOf(user),
     connect: () => () => {},
     signIn: (user, secret, source) => users.signIn(user, secret, source),
     catchUp: () => users.catchUp(),

@@ -5,14 +5,15 @@
 // before it delivers a later message.
 import type { CommitIndex } from "@quorate/core";
 import { DEFAULT_USER, type Publication, tenantOfName } from "@quorate/machine";
-import { type Counter, type Instruments, type RunningReplica } from "@quorate/server";
+import type { Counter, Instruments, RunningReplica } from "@quorate/server";
 import { SUBSCRIPTIONS_BYTES_MAX } from "../module/subscribers/shares.ts";
 import { bytesOfChanges, bytesOfMessages, Delivery } from "./delivery.ts";
 import { isWanted } from "./key-events.ts";
 import { byTenant, type Pushes } from "./pushes.ts";
 import { type KeptPart, RecentCommits, type Shortfall } from "./recent-commits.ts";
-import type { Subscriber, SubscriberLink } from "./subscriber.ts";
+import { ReportQuotas } from "./report-quotas.ts";
 import { type ShareWatch, shareWatchOf } from "./share-watch.ts";
+import type { Subscriber, SubscriberLink } from "./subscriber.ts";
 import { SubscriberReports } from "./subscriber-reports.ts";
 import { Subscriptions } from "./subscriptions.ts";
 
@@ -41,6 +42,7 @@ type ReplaySteps = Generator<undefined, GapReason | undefined>;
 export class Broker {
   readonly subscriptions: Subscriptions;
   readonly reports: SubscriberReports;
+  readonly quotas: ReportQuotas = new ReportQuotas();
   readonly #options: BrokerOptions;
   readonly #watch: ShareWatch;
   readonly #recent: RecentCommits;
@@ -84,6 +86,7 @@ export class Broker {
   /** Call it every second. */
   check(): void {
     this.reports.check();
+    this.quotas.sweep();
     this.#recent.sweep();
   }
 

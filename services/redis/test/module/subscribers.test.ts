@@ -4,6 +4,7 @@ import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import fc from "fast-check";
 import { expect, it } from "vitest";
+import { stepsOfSubscription } from "../../src/pubsub/report-quotas.ts";
 
 const report = (driver: Driver, series: string, number: number, base: number, ...counts: (string | number)[]): string =>
   driver.run("SUBSCRIBERS.REPORT", "", series, String(number), String(base), ...counts.map(String)).kind;
@@ -108,4 +109,18 @@ it("PUBLISH tries no pattern whose beginning does not fit", () => {
   expect(["room.7.a.text", "room.7.a.image", "news"].map((name) => integer(driver, "PUBLISH", name, "m"))).toEqual([
     1, 0, 0,
   ]);
+});
+
+it.each(["channel", "pattern"] as const)("the price of a %s covers the steps of its two reports", (kind) => {
+  for (const length of [4, 1000]) {
+    const driver = new Driver();
+    const names = Array.from({ length: 512 }, (_, at) => `${at}*`.padEnd(length, "x"));
+    const limit = names.reduce((sum, name) => sum + stepsOfSubscription(kind, name) / 2, 0);
+    expect(driver.run("SETTING.SET", "step-limit", String(Math.ceil(limit))).kind).toBe("simple");
+    const countsOf = (count: number) => names.flatMap((name) => [kind, tenantPrefix(16) + name, count]);
+    expect([report(driver, "x", 1, 0, ...countsOf(1)), report(driver, "x", 2, 1, ...countsOf(0))]).toEqual([
+      "simple",
+      "simple",
+    ]);
+  }
 });

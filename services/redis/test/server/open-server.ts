@@ -27,6 +27,7 @@ export const OPEN: Access = {
   open: true,
   anonymous: "",
   permissionsOf: () => undefined,
+  tenantStepsOf: () => 0,
   connect: () => () => {},
   acceptsCertificate: () => false,
   signIn: async () => undefined,

@@ -63,7 +63,9 @@ class Server {
       submit: (words, answer) => this.#submit(words, answer, rng),
       query: (words) => query(replica, words),
       askSeries: (member, answer) =>
-        member === self ? answer(this.reports?.series) : askSeries(member, (series) => this.#after(0, () => answer(series))),
+        member === self
+          ? answer(this.reports?.series)
+          : askSeries(member, (series) => this.#after(0, () => answer(series))),
       newSeries: () => rng.integer(2 ** 30).toString(36),
       now: () => run.now,
       after: (delay, action) => this.#after(delay, action),
@@ -201,7 +203,8 @@ function startSubscribers(run: ScenarioRun, { quietAt = NEVER, hasServer = () =>
     for (const server of servers) server.sample();
     for (const replica of run.remaining()) {
       const isServing = replica.runtime?.role === "member" || replica.runtime?.role === "observer";
-      if (isServing && serverOf(replica.self) === undefined) servers.push(new Server(run, replica, rng, askSeries, hasServer(replica.self)));
+      if (isServing && serverOf(replica.self) === undefined)
+        servers.push(new Server(run, replica, rng, askSeries, hasServer(replica.self)));
     }
     if (!servers.some((each) => each.isRunning && each.troubleAt < run.now)) outageAt = run.now;
     checkNumbers();

@@ -1,6 +1,7 @@
 // SUBSCRIBE and its relatives. PUBLISH and PUBSUB are commands of the machine.
 import { accessErrors, isReserved, type Reply, tenantPrefix, withoutTenant } from "@quorate/machine";
 import type { SubscriptionKind } from "../../module/subscribers/totals.ts";
+import { stepsOfSubscription } from "../../pubsub/report-quotas.ts";
 import { attempt, bulk, integer, NULL } from "../replies.ts";
 import { writePush } from "../resp-writer.ts";
 import { type CommandCall, PUSHED, type ServerCommand } from "../server-command.ts";
@@ -18,6 +19,7 @@ function change({ args, client, server }: CommandCall, kind: SubscriptionKind, i
     writePush([bulk(event), name, integer(subscriptions.countOf(client, kind))], client.protocol);
   const prefix = tenantPrefix(client.connection.tenant);
   const names = args.length > 0 || isNew ? args : subscriptions.of(client, kind).map(withoutTenant);
+  const quota = client.reportQuota;
   let confirmations = names.length === 0 ? confirmationOf(NULL) : "";
   client.link?.updatePosition();
   const reply = attempt(() => {
@@ -25,6 +27,7 @@ function change({ args, client, server }: CommandCall, kind: SubscriptionKind, i
       if (prefix === "" && isReserved(name)) throw accessErrors.reservedName();
       if (isNew) subscriptions.add(client, kind, prefix + name);
       else subscriptions.remove(client, kind, prefix + name);
+      if (isNew) server.broker.quotas.charge(quota, stepsOfSubscription(kind, name));
       confirmations += confirmationOf(bulk(name));
     }
     return PUSHED;
