@@ -18,7 +18,9 @@ function forward(user: string, refusal?: string, line = "SET a 1"): readonly unk
   const words = line.split(" ").map(encodeUtf8);
   const command = encodeCommand({ words, user, notAfter: 1, session: undefined, clientSignature: undefined });
   const answer = (result: Forwarded) => events.push(outcomeOf(result));
-  execute(replica as unknown as RunningReplica, ["edge"], command, answer, () => (refusal ? failed(refusal) : undefined));
+  execute(replica as unknown as RunningReplica, ["edge"], command, answer, () =>
+    refusal ? failed(refusal) : undefined,
+  );
   return events;
 }
 

@@ -53,7 +53,11 @@ export async function hostile({ journal, replicas, rng }: Soak): Promise<Workloa
     }
   }
 
-  const clientBytes = async (): Promise<number> => (await replicas.metrics(LASTING))?.("client_memory_bytes") ?? 0;
+  /** The memory of the clients, without the histories for subscribers, which the steady writes keep filled. */
+  async function clientBytes(): Promise<number> {
+    const metric = await replicas.metrics(LASTING);
+    return (metric?.("client_memory_bytes") ?? 0) - (metric?.("resp_recent_message_bytes") ?? 0);
+  }
 
   async function during(minutes: number, step: () => Promise<unknown>): Promise<void> {
     for (const end = journal.minute + minutes; journal.minute < end && !journal.isOver; await pause(STEP_MS))
