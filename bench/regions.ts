@@ -90,7 +90,8 @@ const committeeIn = ({ length }: readonly RegionName[]) =>
  * a round trip to the leader, plus a round trip from the leader to its nearest majority. A read uses no lease.
  */
 function withLeaders({ loss = 0, measuresReads = false, pauseMs = PAUSE_MS, regions, syncMs = 0 }: Load) {
-  const [delay, rng] = [delaysBetween(regions), createRng(`leaders ${SEED}`)];
+  const delay = delaysBetween(regions);
+  const rng = createRng(`leaders ${SEED}`);
   /** Returns the wait of a frame for its own loss, or for that of an earlier frame. A leader's links carry a frame for each write. */
   const stall = (tripMs: number): number => {
     if (loss === 0) return 0;
@@ -115,7 +116,9 @@ function withLeaders({ loss = 0, measuresReads = false, pauseMs = PAUSE_MS, regi
 /** Simulates the cluster under this load, and returns the mean latency of each member that has clients. */
 function simulate(load: Load, window: number): readonly number[] {
   const { forMs = 8_000, loss, measuresReads = false, pauseMs = PAUSE_MS, regions, syncMs = 0, writer } = load;
-  const [members, delay, rng] = [[...regions.keys()], delaysBetween(regions), createRng(`clients ${SEED}`)];
+  const members = [...regions.keys()];
+  const delay = delaysBetween(regions);
+  const rng = createRng(`clients ${SEED}`);
   const matrix = members.map((from) => members.map((to) => delay(from, to)));
   const { events, network, replicas } = new World({
     seed: SEED,
@@ -124,13 +127,15 @@ function simulate(load: Load, window: number): readonly number[] {
     disk: { syncMs, syncTailMs: 0, flushEveryMs: 50 },
   });
   if (loss !== undefined) {
-    const [losses, send] = [rng.fork("losses"), network.send.bind(network)];
+    const losses = rng.fork("losses");
+    const send = network.send.bind(network);
     network.send = (from, ...rest) => {
       network.slow(from, losses.chance(loss) ? 3 : 1);
       return send(from, ...rest);
     };
   }
-  const [from, to] = [SETTLE_MS + WARM_MS, SETTLE_MS + WARM_MS + forMs];
+  const from = SETTLE_MS + WARM_MS;
+  const to = SETTLE_MS + WARM_MS + forMs;
   let waiting = 0;
   const schedule = (member: number, isRead: boolean): readonly number[] => {
     const latencies: number[] = [];

@@ -52,9 +52,11 @@ export interface Difference {
  */
 export function differences(before: Experiment, after: Experiment): readonly Difference[] {
   return keysOfBoth(before.tables, after.tables).flatMap((table) => {
-    const [rowsBefore, rowsAfter] = [byName(before.tables[table]), byName(after.tables[table])];
+    const rowsBefore = byName(before.tables[table]);
+    const rowsAfter = byName(after.tables[table]);
     return keysOfBoth(rowsBefore, rowsAfter).flatMap((row): Difference[] => {
-      const [old, now] = [rowsBefore[row], rowsAfter[row]];
+      const old = rowsBefore[row];
+      const now = rowsAfter[row];
       if (old === undefined || now === undefined)
         return [{ table, row, column: "all", before: presence(old), after: presence(now), ratio: "" }];
       return keysOfBoth(old, now).flatMap((column) => {

@@ -139,7 +139,8 @@ describe.skipIf(helm("version").status !== 0)("the chart", () => {
   );
 
   it("keeps the pod template when it scales, and makes no Secret if both exist", () => {
-    const [three, five] = [render(`${OWN_SECRETS},replicas=3`), render(`${OWN_SECRETS},replicas=5`)];
+    const three = render(`${OWN_SECRETS},replicas=3`);
+    const five = render(`${OWN_SECRETS},replicas=5`);
     expect(five("StatefulSet").spec.template).toEqual(three("StatefulSet").spec.template);
     expect(five("ConfigMap").data.members.split(",")).toHaveLength(5);
     expect(five("Secret")).toBeUndefined();

@@ -14,7 +14,8 @@ import { ROUTES } from "../services/http/src/routes.ts";
 import { SERVER_COMMANDS } from "../services/redis/src/server/router.ts";
 import { needOf } from "../services/redis/src/server/server-command.ts";
 
-const [SHOP_TOKEN, BANK_TOKEN] = ["s".repeat(32), "b".repeat(32)];
+const SHOP_TOKEN = "s".repeat(32);
+const BANK_TOKEN = "b".repeat(32);
 const VALUE = "marked-value";
 const HASH = tokenHash(BANK_TOKEN);
 const HOST = "marked-host.example";
@@ -112,7 +113,8 @@ it("no route shows a password user the data of others in signed-command mode, an
     const url = `${base}${path.replace("{key}", "payroll").replaceAll(/\{\w+\}/g, "1")}?from=1&values`;
     const send = (headers: Record<string, string>): Promise<Response> =>
       fetch(url, method === "POST" ? post(bodies[path] ?? {}, headers) : { method, headers });
-    const [anonymous, shop] = [await send({}), await send({ authorization: `Bearer ${SHOP_TOKEN}` })];
+    const anonymous = await send({});
+    const shop = await send({ authorization: `Bearer ${SHOP_TOKEN}` });
     const entry = `${method} ${path}`;
     expect(marksIn((await textOf(anonymous)) + (await textOf(shop))), entry).toEqual([]);
     expect(anonymous.status === 401, entry).toBe(need !== "none");
@@ -131,7 +133,8 @@ it("no etcd method shows a password user the data of others in signed-command mo
   const shop = await EtcdClient.connect({ url, user: { name: "shop", password: SHOP_TOKEN } });
   atEnd(() => [anonymous, shop].forEach((client) => void client.close()));
   for (const { name, need } of METHODS.values()) {
-    const [toAnonymous, toShop] = [await callEtcd(anonymous, name), await callEtcd(shop, name)];
+    const toAnonymous = await callEtcd(anonymous, name);
+    const toShop = await callEtcd(shop, name);
     expect(marksIn(toAnonymous + toShop), name).toEqual([]);
     expect(toAnonymous.includes("user name is empty"), name).toBe(need !== "none");
     if (need !== "rules") expect(toShop.includes("permission denied"), name).toBe(need === "cluster-admin");
@@ -155,8 +158,10 @@ it("no server command shows a password user the data of others in signed-command
     expect(fitting, name).not.toEqual([]);
     await Promise.all(
       fitting.map(async (args) => {
-        const [words, need] = [[name, ...args], needOf(command, args)];
-        const [toAnonymous, toShop] = [await run(words), await run(["AUTH", SHOP_TOKEN], words)];
+        const words = [name, ...args];
+        const need = needOf(command, args);
+        const toAnonymous = await run(words);
+        const toShop = await run(["AUTH", SHOP_TOKEN], words);
         const entry = words.join(" ");
         expect(marksIn(toAnonymous + toShop), entry).toEqual([]);
         if (need !== "none") expect(toAnonymous, entry).toMatch(/^-NOAUTH/);

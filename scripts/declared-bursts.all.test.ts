@@ -25,7 +25,8 @@ import { SERVER_COMMANDS } from "../services/redis/src/server/router.ts";
 
 const TOKEN = "t".repeat(32);
 const BEARER = `Authorization: Bearer ${TOKEN}`;
-const [BURST, STEP_MS] = [96, 5];
+const BURST = 96;
+const STEP_MS = 5;
 /** A turn has 50 ms for short requests, 10 ms for the lanes, and 50 ms for the shared work queue. Each of them finishes its last step. */
 const STEPS_MAX = 110 / STEP_MS + 6;
 

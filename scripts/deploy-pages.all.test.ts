@@ -41,7 +41,8 @@ it.skipIf(spawnSync("openssl", ["version"]).status !== 0)(
   async () => {
     const [secrets = "", line = "", ...others] = blocksOf("bootstrap");
     expect(others).toEqual([]);
-    const [made, ports] = [temporaryDirectory("secrets"), await freePorts(6)];
+    const made = temporaryDirectory("secrets");
+    const ports = await freePorts(6);
     execFileSync("sh", ["-ec", secrets], { cwd: made });
     expect(statSync(join(made, "join.secret")).mode & 0o077).toBe(0);
     const command = await quorateCommand();

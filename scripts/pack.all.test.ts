@@ -107,7 +107,8 @@ describe("the published packages", () => {
 
   it("stop a command at the same count in the bundled command and in an embedded replica", async (context) => {
     needsInstallation(context);
-    const [quorate, dir] = [join(home, "node_modules/.bin/quorate"), temporaryDirectory("mixed")];
+    const quorate = join(home, "node_modules/.bin/quorate");
+    const dir = temporaryDirectory("mixed");
     const [a, b, http] = await freePorts(3);
     const members = `a=127.0.0.1:${a},b=127.0.0.1:${b}`;
     // The smallest heap gives the lowest limit, which the loop reaches quickly.
@@ -155,7 +156,9 @@ describe("the published packages", () => {
     // LMDB needs this package, and no package of the workspace names it.
     expect(dependencies["ordered-binary"]).toBe(versionIn(root, "ordered-binary"));
     for (const name of Object.keys(dependencies)) expect(versionIn(installed, name), name).toBe(dependencies[name]);
-    const [program, dir, ledger] = [join(prefix, "bin/quorate"), join(prefix, "cluster"), join(prefix, "ledger.json")];
+    const program = join(prefix, "bin/quorate");
+    const dir = join(prefix, "cluster");
+    const ledger = join(prefix, "ledger.json");
     const [peers, http] = await freePorts(2);
     const owner = `0x${"1".repeat(40)}`;
     writeFileSync(ledger, JSON.stringify({ chainId: 1337, stake: { owner } }));

@@ -22,7 +22,8 @@ interface Sample {
 
 /** Starts a Prometheus server that scrapes these targets, and returns a function that runs a query on it. */
 async function startPrometheus(targets: readonly string[]): Promise<(query: string) => Promise<readonly Sample[]>> {
-  const [directory, [port]] = [temporaryDirectory("prometheus"), await freePorts(1)];
+  const directory = temporaryDirectory("prometheus");
+  const [port] = await freePorts(1);
   const config = {
     global: { scrape_interval: "2s", evaluation_interval: "2s" },
     rule_files: [RULES],

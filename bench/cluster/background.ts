@@ -90,7 +90,8 @@ class Cases {
   }
 
   async prepare(): Promise<void> {
-    const [states, keys] = [this.#states, this.#keys];
+    const states = this.#states;
+    const keys = this.#keys;
     const repeat = (times: number, body: string): Promise<void> =>
       this.#fill(times, KEYS_PER_COMMAND, (from, count) => script(body, from, count));
     await states.save("empty");
@@ -118,7 +119,8 @@ class Cases {
   }
 
   async measureAll(command: readonly string[]): Promise<void> {
-    const [cluster, keys] = [this.#cluster, this.#keys];
+    const cluster = this.#cluster;
+    const keys = this.#keys;
     await this.#load("keys");
     await this.#measure("none", async () => undefined);
 
@@ -191,7 +193,8 @@ class Cases {
   }
 
   async #measure(work: string, begin: () => Promise<unknown>, keysDone?: () => Promise<number>): Promise<void> {
-    const [client, began] = [this.#client(0), now()];
+    const client = this.#client(0);
+    const began = now();
     const latencies: number[] = [];
     let isBeginning = true;
     const write = async (): Promise<void> => {

@@ -22,7 +22,8 @@ export interface DiskWork {
  * far by the number of members and of commands.
  */
 export function countDiskWork(folder: string, pids: readonly number[]): (commands: number) => DiskWork {
-  const [deviceBefore, callsBefore] = [deviceCounters(folder), writeCalls(pids)];
+  const deviceBefore = deviceCounters(folder);
+  const callsBefore = writeCalls(pids);
   return (commands) => {
     const device = deviceCounters(folder)?.map((count, at) => (count - deviceBefore![at]!) / pids.length / commands);
     return {
@@ -35,7 +36,8 @@ export function countDiskWork(folder: string, pids: readonly number[]): (command
 
 function deviceCounters(folder: string): readonly number[] | undefined {
   const { dev } = statSync(folder);
-  const [major, minor] = [(dev >>> 8) & 0xfff, (dev & 0xff) | ((dev >>> 12) & 0xfff00)];
+  const major = (dev >>> 8) & 0xfff;
+  const minor = (dev & 0xff) | ((dev >>> 12) & 0xfff00);
   const file = `/sys/dev/block/${major}:${minor}/stat`;
   return existsSync(file) ? readFileSync(file, "latin1").trim().split(/\s+/).map(Number) : undefined;
 }

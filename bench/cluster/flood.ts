@@ -67,7 +67,8 @@ export async function benchFlood(runs: number): Promise<object[]> {
  * user.
  */
 async function startWithSignedCommands(): Promise<(member: number) => Promise<RespClient>> {
-  const [directory, offset] = [join(temporaryDirectory("flood"), "cluster"), await freeOffset(MEMBERS)];
+  const directory = join(temporaryDirectory("flood"), "cluster");
+  const offset = await freeOffset(MEMBERS);
   const flags = ["--replicas", MEMBERS, "--byzantine", 1, "--admin", "--dir", directory, "--port-offset", offset];
   const local = startProcess([...(await quorateCommand()), "local", "--json", ...flags.map(String)], {
     stdio: ["ignore", "pipe", "inherit"],

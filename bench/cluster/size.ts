@@ -119,7 +119,8 @@ class Run {
   }
 
   async all(backup: string): Promise<void> {
-    const [cluster, progress] = [this.#cluster, this.#progress];
+    const cluster = this.#cluster;
+    const progress = this.#progress;
     const anyKey = (): string => keyOf(randomInt(progress.keys));
     const startAll = () => Promise.all(progress.members.map((name) => cluster.start(name)));
     const deleteCluster = async (): Promise<void> => {
@@ -154,13 +155,16 @@ class Run {
   }
 
   async #stage(stage: string, work: () => Promise<void>): Promise<void> {
-    const [cluster, progress] = [this.#cluster, this.#progress];
+    const cluster = this.#cluster;
+    const progress = this.#progress;
     if (stage in progress.stages) return;
-    let [memory, disk] = [0, 0];
+    let memory = 0;
+    let disk = 0;
     const sample = (): void => {
       [memory, disk] = [Math.max(memory, cluster.memoryBytes()), Math.max(disk, cluster.diskBytes())];
     };
-    const [began, cpuBefore] = [now(), cluster.cpuSeconds()];
+    const began = now();
+    const cpuBefore = cluster.cpuSeconds();
     this.#longestWriteMs = undefined;
     const timer = setInterval(sample, SAMPLE_MS);
     await work().finally(() => clearInterval(timer));
@@ -213,7 +217,8 @@ class Run {
    */
   async #load(command: string, msPerGb: number, next: () => readonly string[]): Promise<void> {
     const latencies: number[] = [];
-    const [began, cpuBefore] = [now(), this.#cluster.cpuSeconds()];
+    const began = now();
+    const cpuBefore = this.#cluster.cpuSeconds();
     const workFor = countDiskWork(this.#cluster.folder, this.#cluster.pids);
     const end = began + (msPerGb * this.#progress.keys * this.#progress.valueBytes) / GB;
     await this.#withClients(CONNECTIONS, async (client) => {
@@ -291,7 +296,8 @@ class Run {
     const { keys } = this.#progress;
     const client = this.#cluster.client(name);
     const names = Array.from({ length: CHECKED_KEYS }, (_, nth) => keyOf(nth * this.#checkedStep));
-    const [count, values] = [await this.#send(client, ["DBSIZE"]), await this.#send(client, ["MGET", ...names])];
+    const count = await this.#send(client, ["DBSIZE"]);
+    const values = await this.#send(client, ["MGET", ...names]);
     client.close();
     if (count !== keys || (values as readonly Reply[]).includes(null))
       throw new Error(`${name} lacks keys: it counts ${count} of ${keys}`);

@@ -14,7 +14,8 @@ const TURNS_MAX = 12;
  * `turn` runs a load for a while, and returns the CPU time per command that it measured.
  */
 export async function warmUntilSteady(turn: () => Promise<number>): Promise<void> {
-  let [least, steady] = [Number.POSITIVE_INFINITY, 0];
+  let least = Number.POSITIVE_INFINITY;
+  let steady = 0;
   for (let count = 0; count < TURNS_MAX && steady < STEADY_TURNS; count++) {
     const cpu = await turn();
     steady = cpu < least * (1 - GAIN_MIN) ? 0 : steady + 1;

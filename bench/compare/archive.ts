@@ -51,11 +51,13 @@ async function measureLoad(entry: string, run: Run, pairs: number): Promise<obje
     );
     const bytes = files.reduce((sum, name) => sum + statSync(join(member, name)).size, 0);
     const restore = ["restore", member, "--members", "a=127.0.0.1:1", "--dir", join(folder, "restored")];
-    const [startedAt, before] = [performance.now(), childMicros()];
+    const startedAt = performance.now();
+    const before = childMicros();
     const output = execFileSync("sh", ["-c", '"$@" 2>&1', "sh", process.execPath, entry, ...restore], {
       encoding: "utf8",
     });
-    const [seconds, micros] = [(performance.now() - startedAt) / 1000, childMicros() - before];
+    const seconds = (performance.now() - startedAt) / 1000;
+    const micros = childMicros() - before;
     const commands = Number(/with (\d+) commands/.exec(output)![1]);
     const perSecond = medianOf(measured.map(({ own }) => own.perSecond));
     return {

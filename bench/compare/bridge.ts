@@ -10,15 +10,20 @@ import { medianOf } from "../cluster/median.ts";
 import { type Members, startReplicas } from "../cluster/members.ts";
 import { onLoopback } from "../cluster/network.ts";
 
-const [MEMBERS, MESSAGES, POLL_MS, WAIT_MS] = [4, 30, 5, 60_000];
+const MEMBERS = 4;
+const MESSAGES = 30;
+const POLL_MS = 5;
+const WAIT_MS = 60_000;
 const RECIPIENT = `0x${"c1".repeat(20)}`;
 /** The EVM bytecode of a recipient contract that accepts every message, by returning the selector of the call. */
 const ACCEPTS = "0x5f3560e01c60e01b5f5260205ff3";
 
 export async function benchBridge(): Promise<object[]> {
   const bundle = await copyBundle();
-  const [wallet, env] = [new Wallet(1), { QUORATE_ACCOUNT_KEY: word(2) }];
-  const [clusters, urls]: [Members[], string[][]] = [[], []];
+  const wallet = new Wallet(1);
+  const env = { QUORATE_ACCOUNT_KEY: word(2) };
+  const clusters: Members[] = [];
+  const urls: string[][] = [];
   try {
     for (const chainId of [CHAIN_ID, CHAIN_ID + 1]) {
       const network = await onLoopback(MEMBERS);
@@ -28,7 +33,8 @@ export async function benchBridge(): Promise<object[]> {
     }
     const words = (verb: string, ...flags: string[]) => [bundle.entry, "bridge", verb, ...urls.map(String), ...flags];
     const { ends } = JSON.parse(execFileSync(process.execPath, words("deploy", "--json"), { env, encoding: "utf8" }));
-    const [from, to] = [ends[0].gateway, ends[1].gateway];
+    const from = ends[0].gateway;
+    const to = ends[1].gateway;
     const relay = [process.execPath, ...words("relay", "--gateways", `${from},${to}`)];
     const relayer = startProcess(relay, { env, stdio: ["ignore", "ignore", "inherit"] });
     const recipient = `0x0001000002${word(CHAIN_ID + 1).slice(-4)}14${RECIPIENT.slice(2)}`;

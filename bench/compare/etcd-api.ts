@@ -16,7 +16,8 @@ const STARTS = [startQuorate, startEtcd];
 const RATES = ["put", "txn", "range"].flatMap((request) =>
   [3, 48].map((connections) => [request, connections] as const),
 );
-const [LIST_KEYS, LIST_BYTES] = [100_000, 1024];
+const LIST_KEYS = 100_000;
+const LIST_BYTES = 1024;
 const REVISIONS = 500_000;
 const LARGE_WORK = {
   none: "none",

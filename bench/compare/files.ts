@@ -33,7 +33,8 @@ export async function benchFiles(runs: number): Promise<object[]> {
     for (const path of paths) await filesPerSecond(path, 4);
     const rows: object[] = [];
     for (const writers of WRITERS) {
-      const [own, peer]: [number[], number[]] = [[], []];
+      const own: number[] = [];
+      const peer: number[] = [];
       for (let run = 0; run < runs; run++) {
         own.push(await filesPerSecond(paths[0]!, writers));
         peer.push(await filesPerSecond(paths[1]!, writers));

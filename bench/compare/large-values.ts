@@ -43,7 +43,8 @@ export async function benchLargeValues(valueMib: number): Promise<object[]> {
 /** Fills a system with large values, and times each kind of command on it. Stops the system afterwards. */
 async function measure({ members, network }: Running, valueMib: number): Promise<ReadonlyMap<string, Timing>> {
   const connect = (index: number) => new Redis(network.members[index % network.members.length]!.redis);
-  const [client, other] = [connect(0), connect(1)];
+  const client = connect(0);
+  const other = connect(1);
   const value = Buffer.alloc(valueMib * 2 ** 20, "x");
   const keys = Array.from({ length: Math.floor(STATE_MIB / valueMib) }, (_, nth) => `large:${nth}`);
   const commands: Readonly<Record<string, () => Promise<unknown>>> = {

@@ -41,7 +41,8 @@ export async function writeAll({ members, network }: Running): Promise<Run> {
   const count = network.members.length;
   const value = randomBytes(VALUE_BYTES);
   const clients = Array.from({ length: CONNECTIONS }, (_, at) => new Redis(network.members[at % count]!.redis));
-  const [startedAt, before] = [now(), cpuMicros(members, count)];
+  const startedAt = now();
+  const before = cpuMicros(members, count);
   let next = 0;
   try {
     await Promise.all(

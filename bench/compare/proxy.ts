@@ -6,7 +6,8 @@ import { medianOf } from "../cluster/median.ts";
 import { inScope } from "./turns.ts";
 
 /** How long a client writes before a fault, and after its start. */
-const [CALM_MS, FAULT_MS] = [1_000, 2_000];
+const CALM_MS = 1_000;
+const FAULT_MS = 2_000;
 
 /** Returns the longest write of the proxy's only client, while the replica of that client gets a signal. */
 async function pauseAfter(

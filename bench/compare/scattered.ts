@@ -29,7 +29,8 @@ export async function fillScattered({ network }: System, keys: number): Promise<
 /** Writes random keys over 64 connections, and returns the rate and the CPU time of a write in microseconds. */
 export async function writeScattered({ members, network }: System, keys: number) {
   const count = network.members.length;
-  const [startedAt, before] = [now(), cpuMicros(members, count)];
+  const startedAt = now();
+  const before = cpuMicros(members, count);
   let writes = 0;
   const connection = async (_: unknown, at: number): Promise<void> => {
     const client = new RedisClient(network.members[at % count]!.redis);

@@ -6,7 +6,9 @@ import { rpcWithRetries as rpc } from "../../services/ledger/test/rpc.ts";
 import type { Fields, Wallet } from "../../services/ledger/test/wallet.ts";
 
 const require = createRequire(new URL("../../packages/evm/test/programs/package.json", import.meta.url));
-const [NO_LIMIT, LIQUIDITY, AMOUNT] = [2n ** 256n - 1n, 10n ** 17n, 10n ** 9n];
+const NO_LIMIT = 2n ** 256n - 1n;
+const LIQUIDITY = 10n ** 17n;
+const AMOUNT = 10n ** 9n;
 
 /**
  * Deploys two tokens and a Uniswap v2 pool for them, and adds liquidity. Returns a function that gives the transaction fields of

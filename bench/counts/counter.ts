@@ -68,7 +68,8 @@ async function count(load: Load): Promise<Counts> {
   await takeCalls();
   const before = totals();
   const bytes = await bytesAllocatedBy(() => running.run());
-  const [calls, after] = [await takeCalls(), totals()];
+  const calls = await takeCalls();
+  const after = totals();
   const callsOf = (file: string, name: string): number =>
     sum(calls.filter((each) => each.file === file && each.name === name).map(({ count }) => count));
   const signed = callsOf(TOY_CRYPTO, "sign");

@@ -93,7 +93,8 @@ export const recordedCounts = (): CountsOfLoads => JSON.parse(readFileSync(FILE,
 export function excessOf(counted: CountsOfLoads, recorded: CountsOfLoads): string[] {
   return Object.entries(counted.loads).flatMap(([load, counts]) =>
     (Object.keys(counts) as (keyof Counts)[]).flatMap((name) => {
-      const [now, before] = [counts[name], recorded.loads[load]?.[name] ?? 0];
+      const now = counts[name];
+      const before = recorded.loads[load]?.[name] ?? 0;
       if (name === "bytes" && counted.v8 !== recorded.v8) return [];
       return now > before * (1 + RISE_MAX) || (now === 0 && before > 0)
         ? [`${load}: ${name} ${now}, recorded ${before}`]

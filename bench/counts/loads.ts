@@ -50,7 +50,8 @@ const command =
 const set = (bytes: number) => command((client) => ["SET", `key${client}`, "v".repeat(bytes)]);
 
 const transfer: Load["open"] = (host, _, operations) => {
-  const [route, wallet] = [createRpcRoute(host), new Wallet(1)];
+  const route = createRpcRoute(host);
+  const wallet = new Wallet(1);
   const requests = Array.from({ length: operations }, (_, at) => {
     const { raw } = wallet.sign({ to: TOKEN, data: `0xa9059cbb${word(at + 1).slice(2)}${word(1).slice(2)}` });
     return JSON.stringify(request("eth_sendRawTransactionSync", [raw]));

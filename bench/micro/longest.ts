@@ -86,7 +86,8 @@ export function benchLongest(size: number): object[] {
   feeder.fill(size / 10, ["SADD", "tenth"], (n) => [`k${n}`]);
   feeder.fill(size / 10, ["PFADD", "sketch"], (n) => [`k${n}`]);
   return longCommits(size).map(({ clients = 1, what, on, words }) => {
-    let [tookMs, afterMs] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
+    let tookMs = Number.POSITIVE_INFINITY;
+    let afterMs = Number.POSITIVE_INFINITY;
     // Other load of the machine, and compilation, can only make a round slower.
     for (let round = 0; round < LONGEST_ROUNDS; round++) {
       feeder.commit([["COPY", on, "t", "REPLACE"]]);

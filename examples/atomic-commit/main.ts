@@ -47,7 +47,8 @@ await runExample(async () => {
     assert.deepEqual(end, task.killedAfter === undefined ? [0, null] : [null, "SIGKILL"]);
   };
   const check = async (east: number, lockedNames: readonly string[] = []): Promise<void> => {
-    const [balances, locked]: [number[], string[]] = [[], []];
+    const balances: number[] = [];
+    const locked: string[] = [];
     for (const database of databases) {
       balances.push(Number(await database.query("SELECT balance FROM account")));
       if (await isLocked(database)) locked.push(database.name);

@@ -25,7 +25,8 @@ export async function followOnAnvil({ directory, ledger }: Cluster): Promise<(ha
     await assert.rejects(verify(proof), /UnknownCommittee/);
     const handOver = (handover: Handover) => anvil.send(deployer, callOf(light, "handOver", handover, handover.next));
     for (const handover of proof.handovers) await handOver(handover);
-    const [receipt, { logs }] = [await verify(proof), await ledger.receipt(hash)];
+    const receipt = await verify(proof);
+    const { logs } = await ledger.receipt(hash);
     assert.ok(logs.length > 0 && logs.every(({ data }) => receipt.includes(data.slice(2))));
     await assert.rejects(verify({ ...proof, index: proof.index + 1 }), /WrongPath/);
     console.log(

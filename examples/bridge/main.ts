@@ -26,7 +26,8 @@ const hashes: Hex[] = [];
 async function transfer(from: End, to: End, total: number, amountOf = (number: number) => BigInt(number)) {
   let next = Number(await sentAt(from));
   const sending = HOLDERS.map(async (holder, at) => {
-    const [ledger, friend] = [from.ledger.through(at), HOLDERS[(at + 1) % HOLDERS.length]!];
+    const ledger = from.ledger.through(at);
+    const friend = HOLDERS[(at + 1) % HOLDERS.length]!;
     while (next < total) {
       const call = callOf(from.bridge, "crosschainTransfer", addressOn(to.ledger, friend.address), amountOf(++next));
       hashes.push((await ledger.send(holder, call)).transactionHash);
@@ -49,7 +50,8 @@ await runExample(async () => {
     startCluster(["--candidates", "5"]),
     startCluster(["--candidates", "4"], { chainId: 1338 }),
   ]);
-  const [{ away, home, token }, verifyOnAnvil] = [await openBridge(a, b), await followOnAnvil(a)];
+  const { away, home, token } = await openBridge(a, b);
+  const verifyOnAnvil = await followOnAnvil(a);
   const relayers = [startRelayer(home, away)];
   for (const holder of HOLDERS) {
     await a.ledger.send(deployer, callOf(token, "transfer", holder.address, 2n * FUNDS));
@@ -75,7 +77,8 @@ await runExample(async () => {
     "a second relayer starts": () => void relayers.push(startRelayer(home, away, accountOf(1))),
   };
   for (const [at, [text, fault]] of Object.entries(faults).entries()) {
-    const [total, before] = [Math.ceil((TRANSFERS * (at + 1)) / 4), await deliveredAt(away)];
+    const total = Math.ceil((TRANSFERS * (at + 1)) / 4);
+    const before = await deliveredAt(away);
     const disturb = async (): Promise<void> => {
       await until("a delivery", async () => (await deliveredAt(away)) > before);
       console.log(text);

@@ -18,7 +18,8 @@ export async function restoreAndMove(
   const transferOf = (from: End, to: End, gold: string) =>
     callOf(from.bridge, "crosschainTransfer", addressOn(to.ledger, holder.address), parseEther(gold));
   const folder = temporaryDirectory("bridge");
-  const [backup, directory] = [join(folder, "old.backup"), join(folder, "restored")];
+  const backup = join(folder, "old.backup");
+  const directory = join(folder, "restored");
   await until("a backup", () => lineOf(quorate(["backup", backup, "--url", `http://${cluster.members[0]!.http}`])));
   await home.ledger.send(holder, transferOf(home, away, "100"));
   await arrival(home, away);
@@ -42,10 +43,8 @@ export async function restoreAndMove(
   console.log(`  the owner of chain 1337 covers the vault, and so bears the loss of ${formatEther(shortfall)} GOLD`);
 
   const [onA, onB] = await deployGateways(ledger, away.ledger);
-  const [a, b] = [
-    { ...home, ledger, gateway: onA },
-    { ...away, gateway: onB },
-  ];
+  const a = { ...home, ledger, gateway: onA };
+  const b = { ...away, gateway: onB };
   for (const end of [a, b]) await end.ledger.send(deployer, callOf(end.bridge, "moveTo", end.gateway.address));
   startRelayer(a, b);
   await until("the new bridge", () => b.ledger.read<boolean>(b.bridge, "isReady"));

@@ -12,7 +12,8 @@ const WAIT_MS = 40_000;
 
 /** Starts a cluster with this number of replicas, and an MQTT broker of the example for each of the first two replicas. */
 async function startSite(replicas: number, via = async (port: number) => port) {
-  const [cluster, ports] = [await startProcessCluster({ replicas }), await freePorts(Math.min(2, replicas))];
+  const cluster = await startProcessCluster({ replicas });
+  const ports = await freePorts(Math.min(2, replicas));
   const program = fileURLToPath(new URL("broker.mjs", import.meta.url));
   const site = { cluster, log: "", connect, readings };
   for (const [at, port] of ports.entries()) {
@@ -38,7 +39,8 @@ async function startSite(replicas: number, via = async (port: number) => port) {
 
 it("a broker stores equal readings of two devices, and a repeated reading once", async () => {
   const site = await startSite(1);
-  const [first, second] = [await site.connect(), await site.connect()];
+  const first = await site.connect();
+  const second = await site.connect();
   for (const device of [first, second, first]) await device.publishAsync("readings/door", "1", { qos: 1 });
   expect(await site.readings()).toEqual(["1", "1"]);
 });

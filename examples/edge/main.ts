@@ -47,8 +47,10 @@ async function connectDevice(ports: readonly number[]) {
 }
 
 await runExample(async () => {
-  const [site, centre] = [await startProcessCluster(), await startProcessCluster()];
-  const [atSite, atCentre] = [openRedis(site.redisPort(2)), openRedis(centre.redisPort(0))];
+  const site = await startProcessCluster();
+  const centre = await startProcessCluster();
+  const atSite = openRedis(site.redisPort(2));
+  const atCentre = openRedis(centre.redisPort(0));
   const uplink = new Uplink();
   const siteUrl = urlOf(site.serving.map((index) => site.redisPort(index)));
   const centreUrl = urlOf(await Promise.all(centre.serving.map((index) => uplink.open(centre.redisPort(index)))));

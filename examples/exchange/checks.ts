@@ -50,7 +50,8 @@ export async function checkV3(ledger: Connection, treasury: Treasury, pool: Cont
  */
 export async function replay({ chainId, client }: Connection) {
   const flags = ["--no-mining", "--order", "fifo", "--timestamp", "1", "--gas-limit", `${2 ** 30}`];
-  const [anvil, blocks] = [await startAnvil(chainId, flags), await client.getBlockNumber()];
+  const anvil = await startAnvil(chainId, flags);
+  const blocks = await client.getBlockNumber();
   for (let blockNumber = 1n; blockNumber <= blocks; blockNumber++) {
     const block = await until("a block", () => client.getBlock({ blockNumber, includeTransactions: true }));
     for (const { input, ...fields } of block.transactions) {

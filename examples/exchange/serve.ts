@@ -16,13 +16,17 @@ import { quorate } from "../shared/processes.ts";
 import { createTreasury, FIRST_PRICE, tokens } from "../shared/treasury.ts";
 import { deployV2, isGoldFirst } from "../shared/uniswap.ts";
 
-const [visitor, trader] = [accountOf(5), accountOf(6)];
-const [BODY_BYTES_MAX, GIFTS_MAX] = [512 * 1024, 100];
+const visitor = accountOf(5);
+const trader = accountOf(6);
+const BODY_BYTES_MAX = 512 * 1024;
+const GIFTS_MAX = 100;
 const inPage = (name: string): string => fileURLToPath(new URL(`page/${name}`, import.meta.url));
 
 async function openMarket(ledger: Connection) {
-  const [treasury, oracle] = [await createTreasury(ledger), await deployOracle(ledger)];
-  const [{ gold, usd }, { pool: pair, router }] = [treasury, await deployV2(ledger, treasury)];
+  const treasury = await createTreasury(ledger);
+  const oracle = await deployOracle(ledger);
+  const { gold, usd } = treasury;
+  const { pool: pair, router } = await deployV2(ledger, treasury);
   const aave = await deployAave(ledger, treasury, oracle);
   const funded = new Set<string>();
   let giving = Promise.resolve();
@@ -112,7 +116,8 @@ export async function serve(port: number): Promise<void> {
   });
   console.log("starting four validators, and deploying Safe, Uniswap and Aave");
   const cluster = await startCluster();
-  const [{ fund, settings, tick }, validators] = [await openMarket(cluster.ledger), validatorsOf(cluster)];
+  const { fund, settings, tick } = await openMarket(cluster.ledger);
+  const validators = validatorsOf(cluster);
   const script = await build({ entryPoints: [inPage("page.js")], bundle: true, format: "esm", write: false });
   const json = (act: (body: string) => unknown) => async (body: string) => JSON.stringify((await act(body)) ?? null);
   const routes = new Map<string, [type: string, answer: (body: string) => Promise<string> | string]>([

@@ -20,7 +20,8 @@ export async function trade(): Promise<void> {
   const theft = callOf(gold, "transfer", OWNERS[0]!.address, 1);
   await assert.rejects(executeBySafe(ledger, safe, OWNERS.slice(0, 1), theft), /has failed/);
   console.log("a Safe holds all GOLD and USD; one of its three owners cannot pay alone");
-  const [v2, v3] = [await deployV2(ledger, treasury), await deployV3(ledger, treasury)];
+  const v2 = await deployV2(ledger, treasury);
+  const v3 = await deployV3(ledger, treasury);
   console.log("two owners add liquidity to Uniswap v2 and v3");
   const traders = Array.from({ length: TRADERS }, (_, at) => accountOf(10 + at));
   for (const { address } of traders) {
@@ -29,7 +30,8 @@ export async function trade(): Promise<void> {
     await treasury.pay(usd, address, tokens(50n * FIRST_PRICE));
   }
 
-  let [tried, slipped] = [0, 0];
+  let tried = 0;
+  let slipped = 0;
   const trading = traders.map(async (trader, at) => {
     const own = ledger.through(at);
     for (const token of [gold, usd])

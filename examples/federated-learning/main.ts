@@ -28,7 +28,8 @@ const client = connect(cluster.replicas.map((replica) => `http://${replica!.stat
 const votes = votesOf(client);
 await votes.setPanel("hospitals", { voters: hospitals.map(({ name }) => name) });
 
-let [byMedian, byMean] = [UNTRAINED, UNTRAINED];
+let byMedian = UNTRAINED;
+let byMean = UNTRAINED;
 const percent = (model: Weights): string => `${(100 * accuracy(model, unseen)).toFixed(1)} %`.padStart(8);
 console.log("round    median  average");
 for (let round = 1; round <= ROUNDS; round++) {

@@ -8,13 +8,15 @@ import { DECIMALS, deployOracle, report } from "../shared/oracle.ts";
 import { runExample } from "../shared/processes.ts";
 import { createTreasury, print, tokens } from "../shared/treasury.ts";
 
-const [borrower, liquidator] = [accountOf(5), accountOf(6)];
+const borrower = accountOf(5);
+const liquidator = accountOf(6);
 const VARIABLE_RATE = 2;
 
 await runExample(async () => {
   const cluster = await startCluster();
   const { ledger } = cluster;
-  const [treasury, oracle] = [await createTreasury(ledger), await deployOracle(ledger)];
+  const treasury = await createTreasury(ledger);
+  const oracle = await deployOracle(ledger);
   const { gold, usd } = treasury;
   const pool = await deployAave(ledger, treasury, oracle);
   console.log("the Safe supplies 1,000,000 USD to Aave");
@@ -48,7 +50,8 @@ await runExample(async () => {
   await publish([1698, 1700, 1703], 2000);
   const before = await health();
   await ledger.send(liquidator, liquidate);
-  const [taken, after] = [await ledger.read(gold, "balanceOf", liquidator.address), await health()];
+  const taken = await ledger.read(gold, "balanceOf", liquidator.address);
+  const after = await health();
   assert.ok(before < tokens(1) && after > tokens(1) && taken > tokens(7000) / 1703n);
   console.log(
     `  a liquidator pays 7,000 USD for ${print(taken)} GOLD; the health rises from ${print(before)} to ${print(after)}`,

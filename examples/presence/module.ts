@@ -28,7 +28,8 @@ const beat: CommandDefinition = {
   run(context, [device = "", ms = ""]) {
     const until = context.start + rangedInteger(ms, 1, DAY_MS);
     const records = context.records(DEVICES);
-    const [before, owner] = [records.get(device), context.access.owner.id];
+    const before = records.get(device);
+    const owner = context.access.owner.id;
     if (before !== undefined) records.clearDeadline(loss.name, device, Number(before), records.ownerOf(device));
     records.put(device, String(until), owner);
     records.setDeadline(loss.name, device, until, owner);

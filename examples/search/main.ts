@@ -10,7 +10,8 @@ const SECTIONS_MIN = 200;
 const listen = { host: "127.0.0.1", port: 0 };
 const cluster = await createLocalCluster({ openServers: (replica) => openServers(replica, { http: { listen } }) });
 const client = connect(cluster.replicas.map((replica) => `http://${replica!.status().servers[0]!.address}`));
-const [documents, search] = [documentsOf(client), searchOf(client)];
+const documents = documentsOf(client);
+const search = searchOf(client);
 
 await search.createIndex("docs", {
   on: "json",

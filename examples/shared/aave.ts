@@ -41,7 +41,8 @@ function deployingTo(ledger: Connection) {
 
 /** Deploys and configures an Aave market, and returns its pool. `feed` is the oracle with the price of GOLD in USD. */
 export async function deployAave(ledger: Connection, treasury: Treasury, feed: Contract): Promise<Contract> {
-  const [deploy, { gold, safe, usd }] = [deployingTo(ledger), treasury];
+  const deploy = deployingTo(ledger);
+  const { gold, safe, usd } = treasury;
   const call = (...words: Parameters<typeof callOf>) => ledger.send(deployer, callOf(...words));
   const provider = await deploy("protocol/configuration/PoolAddressesProvider", "Example", deployer.address);
   const behindProxy = async (name: string, ...args: unknown[]): Promise<Contract> => {
@@ -55,7 +56,8 @@ export async function deployAave(ledger: Connection, treasury: Treasury, feed: C
   await call(roles, "addPoolAdmin", deployer.address);
   const sources = [[gold.address], [feed.address], zeroAddress, usd.address, 10 ** DECIMALS];
   await call(provider, "setPriceOracle", (await deploy("misc/AaveOracle", provider.address, ...sources)).address);
-  const [pool, configurator] = [await behindProxy("Pool", provider.address), await behindProxy("PoolConfigurator")];
+  const pool = await behindProxy("Pool", provider.address);
+  const configurator = await behindProxy("PoolConfigurator");
 
   const rates = await deploy("protocol/pool/DefaultReserveInterestRateStrategy", provider.address, ...RATES);
   const templates: Address[] = [];

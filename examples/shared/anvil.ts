@@ -6,7 +6,8 @@ import { adopt, lineOf } from "./processes.ts";
 
 export async function startAnvil(chainId: number, flags: readonly string[] = []): Promise<Connection> {
   const { arch, platform } = process;
-  const [system, suffix] = [`${platform}-${arch === "x64" ? "amd64" : arch}`, platform === "win32" ? ".exe" : ""];
+  const system = `${platform}-${arch === "x64" ? "amd64" : arch}`;
+  const suffix = platform === "win32" ? ".exe" : "";
   const program = requireLarge.resolve(`@foundry-rs/anvil-${system}/bin/anvil${suffix}`);
   const own = ["--port", "0", "--chain-id", `${chainId}`, "--hardfork", "osaka", "--base-fee", "0"];
   // Without `--prune-history`, anvil would write old states to the home directory.

@@ -6,7 +6,8 @@ import { type Connection, type Contract, callOf } from "./connection.ts";
 
 /** The number of decimals of the oracle's prices, which is the same as in Aave. */
 export const DECIMALS = 8;
-const [FAULTS, MAX_AGE_SECONDS] = [1, 600];
+const FAULTS = 1;
+const MAX_AGE_SECONDS = 600;
 /**
  * The accounts that sign price reports. They are sorted by address, because the reports must be in that order. They need no
  * ether.
@@ -33,7 +34,8 @@ export function deployOracle(ledger: Connection): Promise<Contract> {
  */
 export async function report(ledger: Connection, oracle: Contract, prices: readonly number[]): Promise<void> {
   const domain = { name: "MedianOracle", version: "1", chainId: ledger.chainId, verifyingContract: oracle.address };
-  const [round, time] = [(await ledger.read(oracle, "round")) + 1n, BigInt(Math.floor(Date.now() / 1000))];
+  const round = (await ledger.read(oracle, "round")) + 1n;
+  const time = BigInt(Math.floor(Date.now() / 1000));
   const reports = prices.map(async (price, at) => {
     const message = { round, price: parseUnits(price.toFixed(DECIMALS), DECIMALS), time };
     return {

@@ -24,7 +24,8 @@ it.each([
   ["a second signal", 'process.kill(process.pid, "SIGINT")'],
   ["an unhandled error", 'Promise.reject(new Error("the cluster has ended"))'],
 ])("an interrupted example fails, and runs all clean-ups despite %s", async (_, duringCleanUp) => {
-  const [cwd, TMPDIR] = [fileURLToPath(new URL(".", import.meta.url)), temporaryDirectory("examples")];
+  const cwd = fileURLToPath(new URL(".", import.meta.url));
+  const TMPDIR = temporaryDirectory("examples");
   const flags = ["--conditions=@quorate/source", "--import=tsx", "--input-type=module"];
   const example = startProcess([process.execPath, ...flags, "--eval", programOf(duringCleanUp)], {
     cwd,

@@ -11,7 +11,9 @@ export async function createSafe(
   owners: readonly HDAccount[],
   threshold: number,
 ): Promise<Contract> {
-  const [first, addresses, none] = [owners[0]!, owners.map(({ address }) => address), zeroAddress];
+  const first = owners[0]!;
+  const addresses = owners.map(({ address }) => address);
+  const none = zeroAddress;
   const template = await ledger.deploy(first, artifact(`${SAFE}/SafeL2.sol/SafeL2.json`));
   const factory = await ledger.deploy(first, artifact(`${SAFE}/proxies/SafeProxyFactory.sol/SafeProxyFactory.json`));
   const setup = callOf(template, "setup", addresses, threshold, none, "0x", none, none, 0, none);

@@ -5,7 +5,8 @@ import { deployer } from "./cluster.ts";
 import { type Connection, type Contract, callOf } from "./connection.ts";
 import { FIRST_PRICE, type Treasury, tokens } from "./treasury.ts";
 
-const [GOLD, USD] = [tokens(1000), tokens(1000n * FIRST_PRICE)];
+const GOLD = tokens(1000);
+const USD = tokens(1000n * FIRST_PRICE);
 /** The swap fee of the Uniswap v3 pool, in millionths. It is 0.3 %, as in v2. */
 export const V3_FEE = 3000;
 /**
@@ -13,7 +14,8 @@ export const V3_FEE = 3000;
  * example's liquidity extends below and above the initial price. The liquidity thus covers the range from about a third of that
  * price to three times that price.
  */
-const [TICK_SPACING, TICKS] = [60, 180];
+const TICK_SPACING = 60;
+const TICKS = 180;
 
 const v2 = (name: string) => artifact(`@uniswap/v2-${name}.json`);
 const v3 = (part: string, name: string) => artifact(`@uniswap/v3-${part}/artifacts/contracts/${name}.sol/${name}.json`);
@@ -30,7 +32,9 @@ async function approve({ execute, gold, usd }: Treasury, { address }: Contract):
  * a wrapped-ether (WETH) contract, because no pool in the examples trades ether.
  */
 export async function deployV2(ledger: Connection, treasury: Treasury) {
-  const [gold, usd, safe] = [treasury.gold.address, treasury.usd.address, treasury.safe.address];
+  const gold = treasury.gold.address;
+  const usd = treasury.usd.address;
+  const safe = treasury.safe.address;
   const factory = await ledger.deploy(deployer, v2("core/build/UniswapV2Factory"), safe);
   const router = await ledger.deploy(deployer, v2("periphery/build/UniswapV2Router02"), factory.address, zeroAddress);
   await approve(treasury, router);
@@ -43,12 +47,11 @@ export async function deployV3(ledger: Connection, treasury: Treasury) {
   const factory = await ledger.deploy(deployer, v3("core", "UniswapV3Factory"));
   const periphery = (name: string, ...more: unknown[]) =>
     ledger.deploy(deployer, v3("periphery", name), factory.address, zeroAddress, ...more);
-  const [router, positions] = [
-    await periphery("SwapRouter"),
-    await periphery("NonfungiblePositionManager", zeroAddress),
-  ];
+  const router = await periphery("SwapRouter");
+  const positions = await periphery("NonfungiblePositionManager", zeroAddress);
   const ordered = <Value>(gold: Value, usd: Value) => (isGoldFirst(treasury) ? [gold, usd] : [usd, gold]);
-  const [key, amounts] = [[...ordered(treasury.gold.address, treasury.usd.address), V3_FEE], ordered(GOLD, USD)];
+  const key = [...ordered(treasury.gold.address, treasury.usd.address), V3_FEE];
+  const amounts = ordered(GOLD, USD);
   const price = Number(amounts[1]) / Number(amounts[0]);
   const root = BigInt(Math.sqrt(price) * 2 ** 96);
   await ledger.send(deployer, callOf(positions, "createAndInitializePoolIfNecessary", ...key, root));

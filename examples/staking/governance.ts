@@ -5,7 +5,8 @@ import { ownArtifact } from "../shared/artifacts.ts";
 import { deployer } from "../shared/cluster.ts";
 import { type Call, type Connection, type Contract, callOf, until } from "../shared/connection.ts";
 
-const [ACTIVE, SUCCEEDED] = [1, 4];
+const ACTIVE = 1;
+const SUCCEEDED = 4;
 
 /**
  * Deploys the `Governance` contract, through which the holders of stake vote on proposals. Its periods are short for the example;

@@ -32,7 +32,8 @@ export function recordCommitter(committer: Committer, process: Process): void {
   before(committer, "expire", () => input("expire"));
   const advance = committer.advance.bind(committer);
   committer.advance = (commits) => {
-    const [known, round] = [commits.length, committer.undecidedRound];
+    const known = commits.length;
+    const round = committer.undecidedRound;
     advance(commits);
     const hasResult = commits.length > known || committer.undecidedRound !== round;
     if (!hasInput && !hasResult) return;

@@ -46,7 +46,8 @@ function exit(message: string): never {
 }
 
 function readArguments() {
-  const [text, flag] = [{ type: "string" }, { type: "boolean" }] as const;
+  const text = { type: "string" } as const;
+  const flag = { type: "boolean" } as const;
   const options = { from: text, mutations: flag, only: text, seeds: text, weakenings: flag };
   try {
     return parseArgs({ allowPositionals: true, options });
@@ -95,7 +96,8 @@ if (![from, seeds].every((text) => /^\d+$/.test(text))) exit("give whole numbers
 const chosen = <T extends { readonly name: string }>(isWanted: boolean | undefined, all: readonly T[]): T[] =>
   isWanted ? all.filter(({ name }) => name.includes(only)) : [];
 const mutations = chosen(values.mutations, REPLAYED_MUTATIONS);
-const [weakenings, gaps] = [chosen(values.weakenings, WEAKENINGS), chosen(values.weakenings, GAPS)];
+const weakenings = chosen(values.weakenings, WEAKENINGS);
+const gaps = chosen(values.weakenings, GAPS);
 if (only !== "" && mutations.length + weakenings.length + gaps.length === 0)
   exit(`--only ${only} selects nothing; give --mutations or --weakenings, and a part of a name`);
 if (!hasCoq()) exit("it needs Coq 8.16 and OCaml. On Debian 12, run: sudo apt-get install --no-install-recommends coq");
@@ -123,10 +125,8 @@ if (isSample)
 if (isSample)
   await test("incomplete traces", () => {
     const whole = sources.record("graphs", 1);
-    const [empty, short] = [
-      { ...whole, commits: 0, text: "0" },
-      { ...whole, commits: 1_000_000 },
-    ];
+    const empty = { ...whole, commits: 0, text: "0" };
+    const short = { ...whole, commits: 1_000_000 };
     for (const recording of [empty, short])
       if (replay({ record: () => recording }, driver, { seed: 1, source: "graphs" }).kind !== "not replayed")
         throw new Error("a trace that lacks blocks or commits counts as replayed");

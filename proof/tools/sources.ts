@@ -43,7 +43,8 @@ function recordGraph(seed: number, hasWindow: boolean): Recording {
   const rng = createRng(seed);
   const graph = randomGraph(rng, hasWindow ? randomWindowCommittee(rng) : undefined);
   const { blocks, committee, rules } = graph;
-  const [writer, reader] = [new RandomView(rng, graph), new RandomView(rng, graph)];
+  const writer = new RandomView(rng, graph);
+  const reader = new RandomView(rng, graph);
   const trace = new Trace(committee, rules, writer.committer.point);
   const start = ({ committer }: RandomView): Process => {
     const process = new Process(trace, rng.integer(committee.members.length));

@@ -70,7 +70,8 @@ function replaceFile(path, text) {
  * processes can use too.
  */
 function kept(name, version, make) {
-  const [path, head] = [join(TOOL, ".run", name), `//${version}\n`];
+  const path = join(TOOL, ".run", name);
+  const head = `//${version}\n`;
   try {
     const text = readFileSync(path, "utf8");
     if (text.startsWith(head)) return text.slice(head.length);
@@ -118,7 +119,8 @@ export function hashOfCounts() {
 }
 
 export function countedCode(path) {
-  const [name, text] = [nameOf(path), readFileSync(path, "utf8")];
+  const name = nameOf(path);
+  const text = readFileSync(path, "utf8");
   const source = name === COUNTS_FILE ? text.replace(/0{16}/, hashOfCounts()) : text;
   const compile = () => {
     const isShared = (specifier) => SHARED.test(posix.join(posix.dirname(name), specifier));

@@ -24,14 +24,16 @@ export function scoped(code) {
   // Only the entry has code and no exports. It runs once, and uses `await` at its top level.
   if (exports === undefined) return code;
   const imports = body.filter(({ type }) => type === "ImportDeclaration");
-  const [parameters, results] = [imports.flatMap(localNamesOf), localNamesOf(exports)];
+  const parameters = imports.flatMap(localNamesOf);
+  const results = localNamesOf(exports);
   const assigned = assignedInFunctions(body);
   const changing = results.find((name) => assigned.has(name));
   if (changing !== undefined)
     throw new Error(`the exported variable ${changing} changes; export an object or a function instead`);
 
   const textOf = ({ start, end }) => code.slice(start, end);
-  let [inner, at] = ["", 0];
+  let inner = "";
+  let at = 0;
   for (const statement of [...imports, exports]) {
     inner += code.slice(at, statement.start) + blank(textOf(statement));
     at = statement.end;

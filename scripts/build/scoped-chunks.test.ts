@@ -33,7 +33,8 @@ describe("a scoped chunk", () => {
   });
 
   it("keeps the positions of its code, and the address of its source map", () => {
-    const [before, after] = [CHUNK.split("\n"), scoped(CHUNK).split("\n")];
+    const before = CHUNK.split("\n");
+    const after = scoped(CHUNK).split("\n");
     expect(after.slice(8, 14)).toEqual(before.slice(8, 14));
     expect(after.at(-1)).toBe(before.at(-1));
   });

@@ -215,7 +215,8 @@ export const log: Campaign = {
   to: 100_000,
   size: 2_000,
   run(from, to) {
-    const [counts, problems] = [{ DAGs: 0, commits: 0, "changes of slot owners": 0 }, [] as string[]];
+    const counts = { DAGs: 0, commits: 0, "changes of slot owners": 0 };
+    const problems = [] as string[];
     for (let seed = from; seed < to; seed++) {
       try {
         const { changes, commits } = compareWithOracle(seed);
@@ -249,7 +250,8 @@ export const histories: Campaign = {
   size: 25,
   async run(from, to) {
     const { compareHistories } = await import("../../packages/node/test/kernel/histories.ts");
-    const [counts, problems] = [{} as Record<string, number>, [] as string[]];
+    const counts = {} as Record<string, number>;
+    const problems = [] as string[];
     for (let seed = from; seed < to; seed++) {
       const found = compareHistories(seed);
       for (const [name, count] of Object.entries(found.counts)) counts[name] = (counts[name] ?? 0) + count;
@@ -278,7 +280,8 @@ export const work: Campaign = {
   countsKernel: true,
   async run(from, to) {
     const { fuzzWork } = await import("../../packages/node/test/kernel/work-fuzzer.ts");
-    const [counts, problems] = [{} as Record<string, number>, [] as string[]];
+    const counts = {} as Record<string, number>;
+    const problems = [] as string[];
     for (let seed = from; seed < to; seed++) {
       const found = fuzzWork(seed, 2_000);
       counts[`inputs of ${found.family}`] = (counts[`inputs of ${found.family}`] ?? 0) + found.inputs;
@@ -367,7 +370,8 @@ function reportSeeds(counts: Readonly<Record<string, number>>): string {
   const faults = coverage(counts, { table: "faults", expected: STRIKES, kinds: KINDS });
   const byzantine = KINDS.filter((kind) => !kind.startsWith("crash"));
   const adversaries = coverage(counts, { table: "adversaries", expected: BEHAVIOURS, kinds: byzantine });
-  const [times, seeds] = [eventsOf(counts), eventsOf(counts, "seeds")];
+  const times = eventsOf(counts);
+  const seeds = eventsOf(counts, "seeds");
   const rows = RUN_EVENTS.map((event) => `| ${event} | ${times[event]} | ${seeds[event]} |`);
   const traceEvents = ["| trace event | times | seeds |", "|---|---:|---:|", ...rows];
   return [list(plain), "", ...faults, "", ...adversaries, "", ...traceEvents].join("\n");

@@ -196,7 +196,8 @@ async function main(): Promise<number> {
     console.log(`${"soak".padEnd(12)} all features under faults (--mode, --minutes ${SOAK_MINUTES}, --seed, --canary)`);
     return 0;
   }
-  const [from = 0, to] = [seedOption("from", values.from), seedOption("to", values.to)];
+  const from = seedOption("from", values.from) ?? 0;
+  const to = seedOption("to", values.to);
   if (to !== undefined && to <= from) throw new UsageError(`--to is ${to}; use a larger seed than the first, ${from}`);
   const all = positionals.length === 0;
   const filters = positionals.filter((name) => name !== "soak" && !Object.hasOwn(CAMPAIGNS, name));

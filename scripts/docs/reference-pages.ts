@@ -51,7 +51,8 @@ function modules(): readonly string[] {
 }
 
 function limits(): readonly string[] {
-  const [machine, redis] = [DEFAULT_CONFIG, DEFAULT_REDIS_LIMITS];
+  const machine = DEFAULT_CONFIG;
+  const redis = DEFAULT_REDIS_LIMITS;
   const head = ["", "Limit", "Beyond it"];
   return [
     "# Limits",

@@ -5,7 +5,9 @@ export interface Series {
   readonly values: readonly number[];
 }
 
-const [WIDTH, MARGIN, TOP] = [520, 16, 62];
+const WIDTH = 520;
+const MARGIN = 16;
+const TOP = 62;
 const TICKS_MAX = 20;
 const DIGIT_WIDTH = 9;
 const STYLE = `text{font:13px system-ui,sans-serif;fill:#1f2430}.title{font-size:15px;font-weight:600}
@@ -14,13 +16,17 @@ const STYLE = `text{font:13px system-ui,sans-serif;fill:#1f2430}.title{font-size
 
 /** Returns an SVG chart with one group of horizontal bars for each label. The axis is linear and starts at zero. */
 export function barChart(title: string, labels: readonly string[], series: readonly Series[]): string {
-  const [left, valueRoom, bar, gap] = [200, 60, 15, 10];
+  const left = 200;
+  const valueRoom = 60;
+  const bar = 15;
+  const gap = 10;
   const group = series.length * bar + gap;
   const scale = (WIDTH - left - valueRoom) / Math.max(...series.flatMap(({ values }) => values));
   const marks = labels.flatMap((label, row) => [
     text(left - 8, TOP + row * group + (group - gap) / 2 + 4, label, "end"),
     ...series.flatMap(({ values }, at) => {
-      const [y, length] = [TOP + row * group + at * bar, Math.max(1, Math.round(values[row]! * scale))];
+      const y = TOP + row * group + at * bar;
+      const length = Math.max(1, Math.round(values[row]! * scale));
       return [box(left, y, length, bar - 2, at), text(left + length + 5, y + 11, printNumber(values[row]!))];
     }),
   ]);
@@ -37,8 +43,10 @@ export function lineChart(
 ): string {
   const ys = [0, yMax / 2, yMax];
   const left = Math.max(48, MARGIN + DIGIT_WIDTH * Math.max(...ys.map((y) => String(y).length)));
-  const [right, bottom] = [WIDTH - 2 * MARGIN, TOP + 170];
-  const [first, last] = [xs[0]!, xs.at(-1)!];
+  const right = WIDTH - 2 * MARGIN;
+  const bottom = TOP + 170;
+  const first = xs[0]!;
+  const last = xs.at(-1)!;
   const xOf = (x: number): number => Math.round(left + ((x - first) / (last - first)) * (right - left));
   const yOf = (y: number): number => Math.round(bottom - (Math.min(y, yMax) / yMax) * (bottom - TOP));
   const grid = (path: string): string => `<path class="grid" d="${path}"/>`;

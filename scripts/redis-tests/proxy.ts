@@ -32,7 +32,8 @@ export async function compareThroughProxy(
   const total = { direct: 0, missing: 0, unexplained: 0 };
   for (const unit of units) {
     const ports = needsOwnCluster(unit) ? await startBoth() : shared;
-    const [direct, proxied] = [await runUnit(unit, ports.direct), await runUnit(unit, ports.proxy)];
+    const direct = await runUnit(unit, ports.direct);
+    const proxied = await runUnit(unit, ports.proxy);
     console.log(`${unit}: ${direct.passed.size} titles pass directly, ${proxied.passed.size} through the proxy`);
     for (const [title, count] of direct.passed) {
       const missing = Math.max(0, count - (proxied.passed.get(title) ?? 0));

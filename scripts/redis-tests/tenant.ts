@@ -76,7 +76,9 @@ export async function compareAsTenant(units: readonly string[], port: number, ru
   const noisy = await prepare(cluster.redisPort(0));
   let isEqual = true;
   for (const unit of units) {
-    const [plain, asTenant, failures] = [new Set<string>(), new Set<string>(), new Map<string, string>()];
+    const plain = new Set<string>();
+    const asTenant = new Set<string>();
+    const failures = new Map<string, string>();
     const differing = (): readonly string[] =>
       [...plain, ...asTenant].filter((title) => plain.has(title) !== asTenant.has(title));
     const isSame = (): boolean => differing().every((title) => title === USES_COUNTERS);

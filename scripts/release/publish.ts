@@ -40,7 +40,8 @@ runScript(() => {
       throw new ReleaseError(`${name} is missing; set it as docs/contributing/releases.md describes`);
     return process.env[name] || PLACEHOLDERS[name];
   };
-  const [npm, charts] = [variable("NPM_REGISTRY"), variable("CHART_REPOSITORY")];
+  const npm = variable("NPM_REGISTRY");
+  const charts = variable("CHART_REPOSITORY");
   const image = `${variable("IMAGE_REPOSITORY")}:${version}`;
   const builder = process.env["IMAGE_BUILDER"] || "docker";
   const base = process.env["IMAGE_BASE"] ? ["--build-arg", `BASE=${process.env["IMAGE_BASE"]}`] : [];

@@ -23,7 +23,9 @@ const replica = await createReplica({
 });
 await whenReady(replica);
 
-let [permitted, refused, refusal] = [0, 2 ** 16, ""];
+let permitted = 0;
+let refused = 2 ** 16;
+let refusal = "";
 while (refused - permitted > 1) {
   const passes = (permitted + refused) / 2;
   const outcome = await tryCall(replica, ["EVAL", LOOP, 0, passes], { timeoutMs: 120_000 });

@@ -32,7 +32,9 @@ interface Finding {
 }
 
 function analyze(folder: string): readonly Finding[] {
-  const [solc, input, output] = [join(folder, "solc.cjs"), join(folder, "input.json"), join(folder, "output.json")];
+  const solc = join(folder, "solc.cjs");
+  const input = join(folder, "input.json");
+  const output = join(folder, "output.json");
   const files = readdirSync(CONTRACTS).filter((file) => file.endsWith(".sol"));
   const sources = Object.fromEntries(
     files.map((file) => [file, { content: readFileSync(join(CONTRACTS, file), "utf8") }]),

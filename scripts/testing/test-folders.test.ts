@@ -3,7 +3,8 @@ import { expect, it } from "vitest";
 import { bundlesOfTests, CONTRACTS, foldersOfTests } from "./test-folders.mjs";
 
 const ROOT = fileURLToPath(new URL("../..", import.meta.url));
-const [EVM, REDIS] = ["packages/evm/test/programs", "services/redis/test/programs"];
+const EVM = "packages/evm/test/programs";
+const REDIS = "services/redis/test/programs";
 const FOLDERS = ["scripts", EVM, REDIS, CONTRACTS];
 
 it.each([

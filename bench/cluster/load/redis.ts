@@ -15,7 +15,8 @@ function line({ redis: { host, port } }: Target, listener: LineListener): Line {
     client = await RespClient.connect(port, host, (close) => (disconnect = close));
     listener.opened();
     for (let wire = await client.wire(); !isClosed; wire = await client.wire()) {
-      const [number, reply] = [unanswered.shift(), replyOf(wire)];
+      const number = unanswered.shift();
+      const reply = replyOf(wire);
       if (number === undefined) throw new Error(`a reply without a command: ${JSON.stringify(reply)}`);
       if (reply === "OK") listener.answered(number, undefined);
       else listener.answered(number, reply instanceof RespError ? reply.code : JSON.stringify(reply));

@@ -58,7 +58,8 @@ function courseAround(start: number, writers: Seen["writers"]): WindowReport["co
   const { fromMs, stepMs, steps } = COURSE;
   const count = (times: readonly number[], afterMs: number, ms: number): number =>
     times.filter((at) => at >= start + afterMs && at < start + afterMs + ms).length;
-  const [dueAt, doneAt] = [writers.flatMap((writer) => writer.dueAt), writers.flatMap((writer) => writer.doneAt)];
+  const dueAt = writers.flatMap((writer) => writer.dueAt);
+  const doneAt = writers.flatMap((writer) => writer.doneAt);
   // Failed writes are not recorded, so the time before the window gives the scheduled rate.
   const duePerStep = (count(dueAt, fromMs, -fromMs) * stepMs) / -fromMs;
   return Array.from({ length: steps }, (_, step) => {

@@ -4,7 +4,9 @@ import { privateKeyToAccount } from "viem/accounts";
 import { localhost } from "viem/chains";
 import { Connection, callOf } from "../../shared/connection.ts";
 
-const [POINTS, BLOCKS, VARIABLE_RATE] = [120, 400n, 2];
+const POINTS = 120;
+const BLOCKS = 400n;
+const VARIABLE_RATE = 2;
 const ask = async (path, body) => (await fetch(path, body && { method: "POST", body })).json();
 const { aave, gold, isGoldFirst, key, pair, router, usd } = await ask("settings");
 const ledger = new Connection([`${location.origin}/eth`], localhost.id);
@@ -46,7 +48,8 @@ async function approve(token, { address }, amount) {
 
 async function quote() {
   const [from, to, symbol] = element("token").value === "GOLD" ? [gold, usd, "USD"] : [usd, gold, "GOLD"];
-  const [amount, path] = [parseEther(element("amount").value), [from.address, to.address]];
+  const amount = parseEther(element("amount").value);
+  const path = [from.address, to.address];
   const [, output] = await ledger.read(router, "getAmountsOut", amount, path);
   show("quote", `${print(output)} ${symbol}`);
   return { from, amount, path, least: (output * 99n) / 100n };
@@ -80,7 +83,8 @@ async function drawChart() {
   const prices = logs
     .slice(-POINTS)
     .map(({ args }) => (Number(args.reserve1) / Number(args.reserve0)) ** (isGoldFirst ? 1 : -1));
-  const [low, high] = [Math.min(...prices) - 1, Math.max(...prices) + 1];
+  const low = Math.min(...prices) - 1;
+  const high = Math.max(...prices) + 1;
   const points = prices.map((price, at) => [
     (580 * at) / (prices.length - 1),
     15 + (200 * (high - price)) / (high - low),
@@ -111,7 +115,8 @@ async function showValidators() {
   shownValidators = JSON.stringify(validators);
   const make = (tag, fields) => Object.assign(document.createElement(tag), fields);
   const items = validators.map(({ name, state }) => {
-    const [item, verb] = [make("li"), state === "killed" ? "Start" : "Kill"];
+    const item = make("li");
+    const verb = state === "killed" ? "Start" : "Kill";
     const onclick = () => ask(verb.toLowerCase(), name).then(showValidators);
     const button = make("button", { textContent: `${verb} ${name}`, className: "plain", onclick });
     item.append(make("b", { textContent: name }), make("span", { textContent: state, className: state }), button);

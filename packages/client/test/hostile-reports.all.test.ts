@@ -52,7 +52,8 @@ describe("a client", () => {
 
   it("does not leave Byzantine mode on the reports of one Byzantine replica and one that is behind", async () => {
     const old = { ...REPORT, epoch: 0, fault: { crash: 1, byzantine: 0 } };
-    let [reports, reads] = [0, 0];
+    let reports = 0;
+    let reads = 0;
     const client = connectTo((origin, path) => {
       if (path === "/v1/commands") reads++;
       if (path !== "/v1/members") return undefined;

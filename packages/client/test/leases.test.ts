@@ -13,7 +13,9 @@ const eventually = <T>(read: () => T) => expect.poll(read, { timeout: 10_000 });
 describe("a lock", () => {
   it("is granted to waiting clients in the order of their requests", async () => {
     cluster = await FakeCluster.start(2);
-    const [one, two, three] = [connect(cluster.urls), connect(cluster.urls), connect(cluster.urls)];
+    const one = connect(cluster.urls);
+    const two = connect(cluster.urls);
+    const three = connect(cluster.urls);
     const first = await one.lock("server");
     expect(await two.tryLock("server")).toBeUndefined();
     const order: string[] = [];
@@ -37,7 +39,8 @@ describe("a lock", () => {
 
   it("leaves the queue when the wait times out or is aborted", async () => {
     cluster = await FakeCluster.start(1);
-    const [one, two] = [connect(cluster.urls), connect(cluster.urls)];
+    const one = connect(cluster.urls);
+    const two = connect(cluster.urls);
     const first = await one.lock("server");
     await expect(two.lock("server", { waitMs: 100 })).rejects.toMatchObject({ name: "LeaseError", code: "NOTGRANTED" });
     const stop = new AbortController();
@@ -67,7 +70,8 @@ describe("a lock", () => {
 
   it("rejects fenced writes of the previous holder", async () => {
     cluster = await FakeCluster.start(1);
-    const [one, two] = [connect(cluster.urls), connect(cluster.urls)];
+    const one = connect(cluster.urls);
+    const two = connect(cluster.urls);
     const first = await one.lock("server", { autoExtend: false });
     expect(await first.fenced.incr("n")).toBe(1);
     expect(await first.fenced.get("n")).toBe("1");
@@ -190,7 +194,9 @@ describe("a lock", () => {
 describe("a semaphore", () => {
   it("has at most as many holders as permits", async () => {
     cluster = await FakeCluster.start(1);
-    const [one, two, three] = [connect(cluster.urls), connect(cluster.urls), connect(cluster.urls)];
+    const one = connect(cluster.urls);
+    const two = connect(cluster.urls);
+    const three = connect(cluster.urls);
     const first = await one.permit("licenses", 2);
     await two.permit("licenses", 2);
     expect(await three.tryPermit("licenses", 2)).toBeUndefined();
@@ -205,7 +211,9 @@ describe("a semaphore", () => {
 describe("an election", () => {
   it("has one winner at a time, and reports each new winner to observers", async () => {
     cluster = await FakeCluster.start(2);
-    const [ada, bob, observer] = [connect(cluster.urls), connect(cluster.urls), connect(cluster.urls)];
+    const ada = connect(cluster.urls);
+    const bob = connect(cluster.urls);
+    const observer = connect(cluster.urls);
     const winners: (string | undefined)[] = [];
     const observing = (async () => {
       for await (const winner of observer.observe("mayor")) {

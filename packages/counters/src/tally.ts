@@ -168,7 +168,8 @@ export class Tally {
    * charged.
    */
   rehearse<T>(run: () => T): T {
-    const [own, left] = [{ ...this }, { ...counters }];
+    const own = { ...this };
+    const left = { ...counters };
     try {
       return run();
     } finally {

@@ -7,7 +7,8 @@ import { CatchUp } from "../src/sync/catch-up.ts";
 function create() {
   const members = ["a", "b", "c", "d"].map((name) => ({ name, stake: 1, publicKey: new Uint8Array(0) }));
   const committee = createCommittee({ members, fault: { crash: 0, byzantine: 1 } });
-  const [dag, log] = [{ top: 9 }, { point: { index: 7 } }];
+  const dag = { top: 9 };
+  const log = { point: { index: 7 } };
   const core = { committee, dag, committer: log, pacemaker: { linked: [true, true, true, false] } };
   return { catchUp: new CatchUp(core as unknown as EpochCore, () => undefined), dag, log };
 }

@@ -97,7 +97,8 @@ it("a member with false signatures is ignored, and the others certify their bloc
 
 it("a member that was away gets most blocks without signatures", () => {
   const world = new World({ seed: 1, committee: committeeOf(4, 0, 1) });
-  const [away, present] = [world.replicas[0]!, world.replicas[1]!];
+  const away = world.replicas[0]!;
+  const present = world.replicas[1]!;
   world.events.runUntil(50);
   away.crash();
   const write = () => present.submit(new Uint8Array(8), write);

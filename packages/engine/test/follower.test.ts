@@ -12,7 +12,8 @@ const DRIP_MS = 4_000;
 
 it.each([0, 1, 2])("a follower refuses an offer of three claims if the one at %i lacks a proof", (unproven) => {
   const members = [0, 1, 2, 3].map((number) => ({ number, stake: 1 }));
-  const [requests, blamed] = [[] as FrameOf<typeof FOLLOW>[], [] as number[]];
+  const requests = [] as FrameOf<typeof FOLLOW>[];
+  const blamed = [] as number[];
   const follower = new Follower({
     epochs: { epoch: { epoch: 1, members, fault: { crash: 0, byzantine: 1 } } },
     history: { index: 5 },

@@ -48,7 +48,8 @@ function loneWrites(iterationMs: number, slowFactor: number) {
     }
     return { checks: replicas.reduce((sum, { runtime }) => sum + runtime!.counters.checks, 0), now: events.now };
   };
-  const [before, after] = [write(), write()];
+  const before = write();
+  const after = write();
   return { checks: (after.checks - before.checks) / MEMBERS / WRITES, latencyMs: (after.now - before.now) / WRITES };
 }
 

@@ -64,7 +64,11 @@ const among =
 
 it("all members agree on the last block of a member that lost its disk, even if few others have it", () => {
   const cluster = new ManualCluster(5);
-  const [author, late, second, third, witness] = [0, 1, 2, 3, 4];
+  const author = 0;
+  const late = 1;
+  const second = 2;
+  const third = 3;
+  const witness = 4;
   const rest = [author, second, third];
   const logs = () => cluster.replicas.map(({ applied }) => applied.join(" "));
   const all = () => true;

@@ -22,7 +22,8 @@ function logOf(blocks: readonly BlockSpec[]): readonly string[] {
 function checkAllViews(blocks: readonly BlockSpec[]): void {
   const oracle = new Oracle(committee, rules, blocks);
   const whole = oracle.log(new Set(blocks)).map(printOracle);
-  const [log, where] = [logOf(blocks), JSON.stringify(blocks)];
+  const log = logOf(blocks);
+  const where = JSON.stringify(blocks);
   checkPrefix(whole, log, where);
   // By induction over the blocks left out, this covers every view of every DAG.
   checkPrefix(log, whole, where);
@@ -33,7 +34,8 @@ function checkAllViews(blocks: readonly BlockSpec[]): void {
 
 describe("the engine's log", () => {
   it("agrees with the oracle on random DAGs, in every order of arrival", () => {
-    let [commits, changes] = [0, 0];
+    let commits = 0;
+    let changes = 0;
     for (let seed = 1; seed <= 200; seed++) {
       const compared = compareWithOracle(seed);
       commits += compared.commits;

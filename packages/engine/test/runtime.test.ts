@@ -52,7 +52,8 @@ it("a member makes a checkpoint after 64 MiB of blocks", () => {
 
 /** Starts two members of a three-member cluster, and runs them until they are linked and ready. */
 function linkedPair() {
-  const [first, second] = [new ManualReplica(0, 3), new ManualReplica(1, 3)];
+  const first = new ManualReplica(0, 3);
+  const second = new ManualReplica(1, 3);
   const deliver = () => {
     for (const { frame, to } of first.sent.splice(0)) if (to === 1) second.runtime.receive(0, frame);
     for (const { frame, to } of second.sent.splice(0)) if (to === 0) first.runtime.receive(1, frame);

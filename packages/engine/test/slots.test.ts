@@ -167,7 +167,8 @@ it("a restore does not wait for an anchor that a change of the owners has put at
     })),
   );
   const start = () => new DagLog(committeeOf(5, 2), { gcDepth: 4, weakDepth: 2, slotDrop: 1 });
-  const [whole, restored] = [start(), start()];
+  const whole = start();
+  const restored = start();
   for (const block of blocks) whole.add(block);
   whole.advance();
   const { point } = whole.commits[1]!;

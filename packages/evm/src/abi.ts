@@ -57,7 +57,8 @@ export function decodeAbi<Value = AbiValue>(type: string, bytes: Uint8Array): Va
 
 function decode(type: string, bytes: Uint8Array): AbiValue {
   if (type.startsWith("(") && type.endsWith(")")) return decodeAll(partsOf(type), bytes);
-  const [first, rest] = [toBigInt(bytes.subarray(0, WORD)), bytes.subarray(WORD)];
+  const first = toBigInt(bytes.subarray(0, WORD));
+  const rest = bytes.subarray(WORD);
   if (bytes.length < WORD || (isDynamic(type) && first > rest.length)) throw new RangeError(`${type} is incomplete`);
   if (type.endsWith("[]")) return decodeAll(new Array(Number(first)).fill(type.slice(0, -2)), rest);
   if (type === "string") return new TextDecoder().decode(rest.subarray(0, Number(first)));

@@ -51,7 +51,8 @@ export function call(frame: Frame, type: "CALL" | "CALLCODE" | "DELEGATECALL" | 
   const wanted = frame.popNumber();
   const address = toAddress(frame.pop());
   const value = type === "CALL" || type === "CALLCODE" ? frame.pop() : 0n;
-  const [inputAt, inputLength] = [frame.popNumber(), frame.popNumber()];
+  const inputAt = frame.popNumber();
+  const inputLength = frame.popNumber();
   frame.expand(inputAt, inputLength);
   frame.returnArea = frame.popArea();
   const target = access(frame, address);
@@ -136,7 +137,8 @@ export function selfDestruct(frame: Frame): undefined {
   frame.checkWritable();
   const heir = access(frame, toAddress(frame.pop()), 0);
   if (self.balance > 0n && heir.isEmpty) frame.charge(NEW_ACCOUNT_GAS);
-  const [from, to] = [self.address, heir.address];
+  const from = self.address;
+  const to = heir.address;
   tracer?.enter?.({ type: "SELFDESTRUCT", from, to, value: self.balance, gas: 0, input: NO_BYTES });
   tracer?.exit?.("success", 0, NO_BYTES);
   journal.transfer(self, heir, self.balance);

@@ -106,7 +106,8 @@ export function hashPossession(domain: Domain, account: Address, key: Hex): Uint
 export function signerOf(hash: Uint8Array, signature: unknown, recover: RecoverKey = recoverKey): Address | undefined {
   if (typeof signature !== "string" || !/^0x[\da-f]{130}$/.test(signature)) return undefined;
   const bytes = fromHex(signature);
-  const [r, s] = [toBigInt(bytes.subarray(0, 32)), toBigInt(bytes.subarray(32, 64))];
+  const r = toBigInt(bytes.subarray(0, 32));
+  const s = toBigInt(bytes.subarray(32, 64));
   return recoverSigner(hash, { r, s, parity: bytes[64]! - 27 }, recover);
 }
 

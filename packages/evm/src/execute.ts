@@ -55,7 +55,10 @@ export function execute(
   journal.addBalance(origin, BigInt(gas - gasUsed) * gasPrice);
   journal.addBalance(coinbase, BigInt(gasUsed) * (gasPrice - block.baseFee));
   meter.report();
-  const [status, output, { logs }, { steps }] = [frame.status!, frame.output, journal, meter];
+  const status = frame.status!;
+  const output = frame.output;
+  const { logs } = journal;
+  const { steps } = meter;
   return { kind: "executed", status, gasUsed, gasPrice, output, logs, changes: journal.changes(), steps };
 }
 

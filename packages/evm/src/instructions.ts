@@ -139,7 +139,9 @@ const BY_NAME: Readonly<Record<string, Instruction>> = {
     journal.set(journal.transientSlot(frame.message.self, frame.pop()), "value", frame.pop());
   },
   MCOPY(frame) {
-    const [to, from, length] = [frame.popNumber(), frame.popNumber(), frame.popNumber()];
+    const to = frame.popNumber();
+    const from = frame.popNumber();
+    const length = frame.popNumber();
     chargeCopy(frame, length);
     frame.expand(Math.max(to, from), length);
     if (length > 0) frame.memory.copyWithin(to, from, from + length);
@@ -193,7 +195,9 @@ function chargeCopy(frame: Frame, length: number): void {
 }
 
 function copy(frame: Frame, source: Uint8Array): undefined {
-  const [to, from, length] = [frame.popNumber(), frame.popNumber(), frame.popNumber()];
+  const to = frame.popNumber();
+  const from = frame.popNumber();
+  const length = frame.popNumber();
   chargeCopy(frame, length);
   const area = frame.area(to, length);
   if (length > 0) area.set(padded(source, from, length));

@@ -8,7 +8,8 @@ import { keccak } from "./bytes.ts";
 export type RlpItem = Uint8Array | string | number | bigint | readonly RlpItem[];
 
 /** The maximum encoded sizes of a length prefix, and of a number of up to 256 bits including its prefix. */
-const [PREFIX_BYTES_MAX, NUMBER_BYTES_MAX] = [9, 33];
+const PREFIX_BYTES_MAX = 9;
+const NUMBER_BYTES_MAX = 33;
 const SCRATCH = /* @__PURE__ */ new Uint8Array(16 * 1024);
 
 /** Encodes an item as RLP. A `type` above 0 is prepended as the type byte of a transaction or receipt envelope (EIP-2718). */

@@ -42,7 +42,8 @@ export function listPath(values: readonly Value[], index: number): Uint8Array[] 
  * prove it. Throws if a node is invalid RLP.
  */
 export function listItem(root: Uint8Array, index: number, nodes: readonly Uint8Array[]): Uint8Array | undefined {
-  let [next, key] = [root, listKey(index)];
+  let next = root;
+  let key = listKey(index);
   for (const [at, encoded] of nodes.entries()) {
     if (toHex(keccak(encoded)) !== toHex(next)) return undefined;
     const items = RLP.decode(encoded) as Uint8Array[];

@@ -20,7 +20,8 @@ import { Meter } from "../src/meter.ts";
 import { Chance } from "./chance.ts";
 import { MemoryState } from "./memory-state.ts";
 
-const [USER, CONTRACT] = [toAddress(0xaan), toAddress(0xbbn)];
+const USER = toAddress(0xaan);
+const CONTRACT = toAddress(0xbbn);
 const BLOCK: Block = {
   chainId: 1n,
   number: 1,

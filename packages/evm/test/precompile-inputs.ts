@@ -50,7 +50,8 @@ export const PRECOMPILE_INPUTS: Readonly<Record<number, (chance: Chance) => Uint
   6: (chance) => concatBytes(bn1(multiple(BN1, chance)), bn1(multiple(BN1, chance))),
   7: (chance) => concatBytes(bn1(multiple(BN1, chance)), chance.bytes(32)),
   8(chance) {
-    const [a, b] = [multiple(BN1, chance), multiple(BN2, chance)];
+    const a = multiple(BN1, chance);
+    const b = multiple(BN2, chance);
     return concatBytes(bn1(a), bn2(b), bn1(chance.once(2) ? a : a.negate()), bn2(b));
   },
   9: (chance) => concatBytes(numbers(4, BigInt(chance.below(24))), chance.bytes(208), Uint8Array.of(chance.below(2))),
@@ -59,13 +60,15 @@ export const PRECOMPILE_INPUTS: Readonly<Record<number, (chance: Chance) => Uint
   13: (chance) => concatBytes(bls2(multiple(BLS2, chance)), bls2(multiple(BLS2, chance))),
   14: (chance) => repeat(chance, () => [bls2(multiple(BLS2, chance)), chance.bytes(32)]),
   15(chance) {
-    const [a, b] = [multiple(BLS1, chance), multiple(BLS2, chance)];
+    const a = multiple(BLS1, chance);
+    const b = multiple(BLS2, chance);
     return concatBytes(bls1(a), bls2(b), bls1(chance.once(2) ? a : a.negate()), bls2(b));
   },
   16: (chance) => numbers(64, fieldElement(chance)),
   17: (chance) => numbers(64, fieldElement(chance), fieldElement(chance)),
   256(chance) {
-    const [hash, key] = [chance.bytes(32), chance.bytes(32).fill(1, 0, 1)];
+    const hash = chance.bytes(32);
+    const key = chance.bytes(32).fill(1, 0, 1);
     return concatBytes(
       hash,
       p256.sign(hash, key, { prehash: false, lowS: false }),

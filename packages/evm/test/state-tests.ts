@@ -55,7 +55,10 @@ const RECOVER_EVERY = 16;
  * them to check two things about a transaction within the step limit: the counters do not stop it, and it does no more work than
  * its steps pay for.
  */
-const [STEPS_MAX, ALLOCATED_BYTES, OPS_PER_STEP, LEDGER_STEPS] = [5_000_000, 2 ** 30, 128, 300];
+const STEPS_MAX = 5_000_000;
+const ALLOCATED_BYTES = 2 ** 30;
+const OPS_PER_STEP = 128;
+const LEDGER_STEPS = 300;
 /** The command-line flag that makes this script a worker process, which runs test files for its parent. */
 const WORKER = "--worker";
 
@@ -101,7 +104,8 @@ function runCase(test: StateTest, expected: Expectation, usesCancun: boolean, re
     const { sender } = test.transaction;
     const from = recovers || sender === undefined ? senderOf(transaction, recoverKey) : sender;
     // The ledger also charges for the size of the transaction.
-    const [block, cost] = [blockOf(test), { steps: LEDGER_STEPS + expected.txbytes.length / 2 / 128 }];
+    const block = blockOf(test);
+    const cost = { steps: LEDGER_STEPS + expected.txbytes.length / 2 / 128 };
     const options = { usesCancun, onSteps: (steps: number) => void (cost.steps += steps) };
     const tally = new Tally({ exceeded: () => undefined, long() {} }, 2 ** 40, ALLOCATED_BYTES);
     const result = from === undefined ? undefined : execute(transaction, from, block, state, options);
@@ -168,7 +172,8 @@ async function runFolder(folder: string): Promise<boolean> {
   const paths = files.map((name) => join(folder, name));
   const all = (await Promise.all(Array.from({ length: availableParallelism() }, () => runInProcess(paths)))).flat();
   const passed = all.reduce((sum, results) => sum + results.passed, 0);
-  const [failed, skipped] = [all.flatMap((results) => results.failed), all.flatMap((results) => results.skipped)];
+  const failed = all.flatMap((results) => results.failed);
+  const skipped = all.flatMap((results) => results.skipped);
   for (const failure of failed.sort()) console.log(`failed: ${failure}`);
   for (const why of new Set(skipped.sort()))
     console.log(`skipped: ${why}: ${skipped.filter((other) => other === why).length}`);

@@ -20,7 +20,8 @@ const isRepeated = (node: Node): boolean =>
 const isCounted = (value: Node): boolean => value.type === "TemplateLiteral" || value.type === "Literal";
 
 export function buildersIn(root: Node): Builders {
-  const [appends, starts] = [new Set<Node>(), new Set<Node>()];
+  const appends = new Set<Node>();
+  const starts = new Set<Node>();
   walk(root, (block) => {
     if (block.type !== "BlockStatement") return;
     for (const statement of block.body) {

@@ -11,7 +11,8 @@ import { CHANGING_METHODS } from "./table.ts";
  * with the place and the variable's name.
  */
 export function findKeptState(program: Program, found: (node: Node, name: string) => void): void {
-  const [kept, containers] = [new Set<string>(), new Set<string>()];
+  const kept = new Set<string>();
+  const containers = new Set<string>();
   for (const statement of program.body) {
     const node = (statement.type === "ExportNamedDeclaration" && statement.declaration) || statement;
     if (node.type === "ClassDeclaration" || node.type === "FunctionDeclaration") kept.add(node.id.name);

@@ -97,7 +97,8 @@ function repeat(run: Run, input: unknown, results: unknown[]): { bytes: number; 
  * function during the first ones.
  */
 function timeOf(run: Run, input: unknown, pass: number): readonly [time: number, runs: number] {
-  let [runs, best] = [1, Number.POSITIVE_INFINITY];
+  let runs = 1;
+  let best = Number.POSITIVE_INFINITY;
   for (let attempts = 0; attempts < ATTEMPTS_MAX && best > TIME_ENOUGH; ) {
     const { bytes, ops, used } = repeat(run, input, new Array(runs).fill(undefined));
     const paid = ops + bytes / COLLECTED_BYTES_PER_OP + DRIVER_OPS * runs;

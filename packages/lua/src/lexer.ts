@@ -101,7 +101,8 @@ export class Lexer {
 
   /** Whether the next token is `=`. In a table constructor, the current name is then a key. */
   get isBeforeAssignment(): boolean {
-    const [at, line] = [this.#at, this.#nextLine];
+    const at = this.#at;
+    const line = this.#nextLine;
     this.#skipSpace();
     const isAssignment = this.#source[this.#at] === "=" && this.#source[this.#at + 1] !== "=";
     [this.#at, this.#nextLine] = [at, line];
@@ -124,7 +125,8 @@ export class Lexer {
    * each character.
    */
   #readNumeral(): string | undefined {
-    const [source, start] = [this.#source, this.#at];
+    const source = this.#source;
+    const start = this.#at;
     if (this.#match(NUMBER_START) === undefined) return undefined;
     while (/[eE]/.test(this.#match(NUMBER_PART)!.slice(-1)) && /[-+]/.test(source[this.#at] ?? "")) this.#at++;
     return source.slice(start, this.#at);
@@ -146,7 +148,8 @@ export class Lexer {
 
   /** Skips one line break. \r\n and \n\r each count as one. */
   #skipNewline(): void {
-    const [first, second] = [this.#source[this.#at], this.#source[this.#at + 1]];
+    const first = this.#source[this.#at];
+    const second = this.#source[this.#at + 1];
     this.#at += (second === "\n" || second === "\r") && second !== first ? 2 : 1;
     this.#nextLine++;
   }

@@ -21,7 +21,8 @@ it("a table returns keys of every type as a Map does, in order of insertion", ()
   const key = fc.nat(KEYS.length - 1);
   fc.assert(
     fc.property(fc.array(key, { maxLength: 40 }), fc.array(key), (added, removed) => {
-      const [table, model] = [new LuaTable(), new Map<LuaValue, LuaValue>()];
+      const table = new LuaTable();
+      const model = new Map<LuaValue, LuaValue>();
       for (const [value, at] of added.entries()) {
         table.set(KEYS[at], value);
         model.set(KEYS[at], value);

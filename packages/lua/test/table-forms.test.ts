@@ -28,7 +28,8 @@ const viewOf = (table: LuaTable) => ({
 it("a table that begins as a list has the values, order and size of one that is a map from the start", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(key, value), { maxLength: 40, size: "max" }), (writes) => {
-      const [list, map] = [new LuaTable(), new LuaTable()];
+      const list = new LuaTable();
+      const map = new LuaTable();
       for (const table of [list, map]) table.set("first", 1);
       map.set("removed", 1);
       map.delete("removed");

@@ -8,7 +8,9 @@ const nothing = (): void => {};
 it("a traversal that clears each key visits all keys, whatever the table has held before", () => {
   fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.boolean()), { maxLength: 16, size: "max" }), (changes) => {
-      const [table, keys, seen] = [new LuaTable(), new Set<unknown>(), new Set<unknown>()];
+      const table = new LuaTable();
+      const keys = new Set<unknown>();
+      const seen = new Set<unknown>();
       for (const [each, isSet] of changes) {
         table.set(each, isSet ? 1 : undefined);
         if (isSet) keys.add(each);

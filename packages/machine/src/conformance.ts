@@ -375,6 +375,7 @@ function compareRanges(
 
 /** Throws unless two values are equal. It compares their JSON, which is sufficient to distinguish all values in these tests. */
 function same(actual: unknown, expected: unknown, what: string): void {
-  const [left, right] = [JSON.stringify(actual), JSON.stringify(expected)];
+  const left = JSON.stringify(actual);
+  const right = JSON.stringify(expected);
   if (left !== right) throw new Error(`${what}: expected ${right}, got ${left}`);
 }

@@ -164,9 +164,11 @@ describe("the audit log", () => {
       if (!flags.includes("write") || flags.includes("admin")) continue;
       driver.cli("FLUSHALL");
       for (const { run } of examples) {
-        const [before, known] = [dumps(), driver.machine.stats.audit.keys.last];
+        const before = dumps();
+        const known = driver.machine.stats.audit.keys.last;
         driver.cli(run);
-        const [after, added] = [dumps(), entriesOf(driver, "keys", known + 1)];
+        const after = dumps();
+        const added = entriesOf(driver, "keys", known + 1);
         for (const key of [...before.keys(), ...after.keys()]) {
           if (before.get(key) !== after.get(key) && !added.some(({ args: [name = key] }) => name === key))
             unrecorded.add(splitLine(run)[0]!);

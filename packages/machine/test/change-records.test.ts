@@ -89,7 +89,8 @@ it("a restart does not change the transaction numbers of change records", () => 
 });
 
 it("a feed gets all change records of a command even if they have a million words", () => {
-  const [renames, words] = [50, 20_000];
+  const renames = 50;
+  const words = 20_000;
   const driver = new Driver({ config: { allocatedBytesPerCommand: ALLOCATED_BYTES_MIN } });
   driver.run("XADD", "in:0", "1-1", ...Array<string>(words).fill(""));
   driver.cli("FEED.CREATE f PREFIX in: WHENFULL REFUSE");

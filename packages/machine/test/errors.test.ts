@@ -140,7 +140,8 @@ describe("two versions that word all errors differently", () => {
       const driver = new Driver({ modules, config: path.config ?? {} });
       return { replies: path.run(driver).join("\n"), digest: driver.machine.digest };
     };
-    const [first, second] = [run(), withWords(longer, run)];
+    const first = run();
+    const second = withWords(longer, run);
     expect(first.replies).toMatch(path.replies);
     expect(second.replies).toContain("(reworded)");
     expect(second.digest).toBe(first.digest);

@@ -17,10 +17,13 @@ import { restoreAsNew } from "../src/machine-snapshot.ts";
 import { Key, VoteDriver } from "./polls/fixtures.ts";
 
 const HASH = "scrypt$15$8$1$c2FsdHNhbHRzYWx0$aGFzaGhhc2hoYXNo";
-const [R1, R2, EVIL] = [0, 1, 3];
+const R1 = 0;
+const R2 = 1;
+const EVIL = 3;
 const keyOf = (byte: number): Uint8Array => new Uint8Array(32).fill(byte);
 const hex = (byte: number): string => toHex(keyOf(byte));
-const [ADMIN_KEY, APP_KEY] = [101, 102];
+const ADMIN_KEY = 101;
+const APP_KEY = 102;
 const operator = new Key(1);
 const OPERATOR = operator.voter.slice(4);
 
@@ -250,7 +253,8 @@ describe("a signed command", () => {
 });
 
 describe("an operator", () => {
-  const [OPERATORS, OPERATOR_KEY] = ["system:operators", 103];
+  const OPERATORS = "system:operators";
+  const OPERATOR_KEY = 103;
   /**
    * Sets up a cluster with two operators, and returns helpers that run commands and votes. The first operator signs the ballots,
    * and the second operator signs the commands.

@@ -53,7 +53,8 @@ it("the size of the cache of keys changes no reply and no digest", () => {
     );
   fc.assert(
     fc.property(fc.array(fc.array(command)), fc.integer({ min: 1, max: 4000 }), key, (commits, cacheBytes, read) => {
-      const [large, small] = [new Driver(), new Driver({ cacheBytes })];
+      const large = new Driver();
+      const small = new Driver({ cacheBytes });
       small.paused = () => void small.query(["EXISTS", read]);
       for (const commands of commits) {
         small.time = ++large.time;

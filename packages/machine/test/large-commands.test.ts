@@ -83,7 +83,8 @@ it("an administrator cannot send a part, whose command could name another user",
 });
 
 it("a script that deletes many keys and then scans from many cursors reads each deleted key only once", () => {
-  const [count, store] = [2000, new MemoryStore()];
+  const count = 2000;
+  const store = new MemoryStore();
   const driver = new Driver({ store });
   driver.run("EVAL", `for i = 1, ${count} do redis.call('SET', i, '') end`, "0");
   driver.machine.flush();

@@ -282,7 +282,8 @@ describe("the names of owners", () => {
   it("spread the end of many locks over several commits, if their bytes exceed those of one commit", () => {
     const driver = new Driver();
     const { keyBytesMax, writtenBytesPerCommit } = driver.machine.config;
-    const [locks, owners] = [1000, 18];
+    const locks = 1000;
+    const owners = 18;
     const nameOf = (owner: number): string => String(owner).padEnd(keyBytesMax, "x");
     for (let lock = 0; lock < locks; lock++)
       driver.commit(Array.from({ length: owners }, (_, at) => ["LOCK.WAIT", `l${lock}`, nameOf(at), "100", "60000"]));

@@ -23,7 +23,8 @@ import {
 import { Key, VoteDriver } from "./polls/fixtures.ts";
 
 const counts = "0".repeat(16);
-const [OLD, NEW] = [LEVEL_MAX, LEVEL_MAX + 1];
+const OLD = LEVEL_MAX;
+const NEW = LEVEL_MAX + 1;
 const RAISE = `LEVEL.RAISE ${NEW}`;
 
 const answering = (name: string, answer: number, more: Partial<CommandDefinition> = {}): CommandDefinition => ({
@@ -203,7 +204,8 @@ describe("a build without the level", () => {
   it("refuses a state, a snapshot and a genesis of that level", () => {
     const raised = report(build(NEW), NEW, 0, 1, 2);
     raised.cli(RAISE);
-    const [snapshot, old] = [raised.snapshot(), build(OLD)];
+    const snapshot = raised.snapshot();
+    const old = build(OLD);
     expect(() => build(OLD, { store: raised.store })).toThrow(LevelError);
     expect(() => old.machine.restore(snapshot.pieces, snapshot)).toThrow(LevelError);
     expect(() => old.machine.restore(snapshot.pieces, { ...snapshot, digest: "00" })).toThrow(/does not match/);

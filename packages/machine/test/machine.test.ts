@@ -55,7 +55,9 @@ class ArrayStore extends MemoryStore {
 
 /** Generates random commands that are specific to Quorate and do not exist in Redis. */
 const own: Generator = (chance) => {
-  const [key, owner, ms] = [chance.key(), `o${chance.below(3)}`, String(chance.between(1, 3000))];
+  const key = chance.key();
+  const owner = `o${chance.below(3)}`;
+  const ms = String(chance.between(1, 3000));
   return [
     chance.pick([
       ["LOCK.TRY", key, owner, ms],
@@ -196,7 +198,8 @@ describe("a commit", () => {
   });
 
   it.each([1025, 1490, 5000])("treats a key of %i bytes as missing, and never creates it", (bytes) => {
-    const [driver, key] = [new Driver(), "k".repeat(bytes)];
+    const driver = new Driver();
+    const key = "k".repeat(bytes);
     const replyTo = (line: string): string => driver.cli(line.replace("LONG", key));
     driver.cli("SET a 1 EX 100");
     const script = `EVAL "return redis.call('get', KEYS[1])" 1 LONG`;
@@ -501,7 +504,8 @@ describe("digests", () => {
     fc.assert(
       fc.property(fc.nat(), (seed) => {
         const commits = randomCommits(seed, 12);
-        const [one, other] = [new Driver(), new Driver({ store: new ArrayStore() })];
+        const one = new Driver();
+        const other = new Driver({ store: new ArrayStore() });
         expect(drive(one, commits)).toEqual(drive(other, commits));
         expect(other.entries()).toEqual(one.entries());
       }),
@@ -513,7 +517,8 @@ describe("digests", () => {
     fc.assert(
       fc.property(fc.nat(), (seed) => {
         const commits = randomCommits(seed, 12);
-        const [alone, queried] = [new Driver(), new Driver({ cacheBytes: 4000 })];
+        const alone = new Driver();
+        const queried = new Driver({ cacheBytes: 4000 });
         const chance = new Chance(seed);
         queried.paused = () => {
           const key = chance.key();
@@ -572,10 +577,12 @@ describe("digests", () => {
   });
 
   it("differ after the first commit with a different reply or record", () => {
-    const [one, other] = [new Driver(), new Driver()];
+    const one = new Driver();
+    const other = new Driver();
     const commits = randomCommits(7, 10);
     const changed = commits.with(4, [...commits[4]!, ["SET", "k1", "only here"]]);
-    const [left, right] = [drive(one, commits), drive(other, changed)];
+    const left = drive(one, commits);
+    const right = drive(other, changed);
     expect(left.slice(0, 4)).toEqual(right.slice(0, 4));
     for (let index = 4; index < 10; index++) expect(left[index]).not.toBe(right[index]);
   });
@@ -629,7 +636,7 @@ describe("a snapshot", () => {
     const { pieces, ...head } = source.snapshot();
     const target = createMachine({ store: new MemoryStore() });
     expect(() => target.restore(pieces, { ...head, index: head.index + 1 })).toThrow(SnapshotError);
-    const [entry] = [bytesOf("\x02zz\x01v")];
+    const entry = bytesOf("\x02zz\x01v");
     expect(() => target.restore([...pieces, ...Array.from({ length: 2 }, () => entry)], head)).toThrow(/not in order/);
   });
 

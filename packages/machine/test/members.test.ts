@@ -201,7 +201,8 @@ describe("a change of the members", () => {
 });
 
 it("a restored cluster grants no fencing token that the old cluster has granted after the backup", () => {
-  const [old, store] = [three(), new MemoryStore()];
+  const old = three();
+  const store = new MemoryStore();
   old.cli("SET k v");
   restoreAsNew(store, fastDigester, old.snapshot().pieces);
   const tokenOf = (driver: Driver, key: string): number => Number(/\d+/.exec(driver.cli(`LOCK.TRY ${key} me 1000`)));
@@ -216,7 +217,8 @@ it("a later restore has higher fencing tokens, whichever backup of any earlier c
       const clusters = [three()];
       const tokenOf = (driver: Driver): number =>
         Number(/\d+/.exec(driver.cli(`LOCK.TRY k${clusters.length} me 1000`)));
-      let [now, highest] = [Date.UTC(2027, 0), tokenOf(clusters[0]!)];
+      let now = Date.UTC(2027, 0);
+      let highest = tokenOf(clusters[0]!);
       for (const { afterMs, from } of restores) {
         const store = new MemoryStore();
         restoreAsNew(store, fastDigester, clusters[from % clusters.length]!.snapshot().pieces, (now += afterMs));
@@ -450,7 +452,9 @@ describe("the removal of a key in crash mode", () => {
 });
 
 describe("in Byzantine mode", () => {
-  const [ann, bob, eve] = [new Key(1), new Key(2), new Key(3)] as const;
+  const ann = new Key(1);
+  const bob = new Key(2);
+  const eve = new Key(3);
   const clusterWith = (...keys: readonly Key[]) => ({
     ...clusterOf(5, 1),
     ...(keys.length > 0 && { operators: { keys: keys.map(({ voter }) => voter.slice(4)), threshold: keys.length } }),

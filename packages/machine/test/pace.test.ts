@@ -67,7 +67,8 @@ it.each(Object.keys(WORK))("%s leaves gaps even if each commit takes longer than
 it.each(Object.keys(WORK))("%s uses its full limit when no client has written for a second", (name) => {
   const driver = new Driver();
   const left = WORK[name]!(driver);
-  const [before, { index }] = [left(), driver.machine];
+  const before = left();
+  const { index } = driver.machine;
   driver.time += 1000;
   driver.commit([]);
   const cost = name === "eviction" ? 2 : 1;
@@ -295,7 +296,8 @@ it("different kinds of background work take turns", () => {
   const expiring = (): number => driver.machine.stats.keys;
   const before = [headers(), expiring()];
   for (let commit = 0; commit < 100; commit++, driver.time++) driver.run("PUBLISH", "channel", "message");
-  const [deleted, expired] = [before[0]! - headers(), before[1]! - expiring()];
+  const deleted = before[0]! - headers();
+  const expired = before[1]! - expiring();
   expect(Math.min(deleted, expired)).toBeGreaterThan(300);
   expect(Math.abs(deleted - expired)).toBeLessThan(0.3 * expired);
 });

@@ -56,7 +56,8 @@ describe("a query", () => {
     ["overflows the stack", () => dig(0)],
     ["breaks an invariant", () => void invariant(false, "a defect")],
   ])("fails alone if it %s", (_, run) => {
-    const [driver, other] = [withRead(run), withRead(run)];
+    const driver = withRead(run);
+    const other = withRead(run);
     for (const each of [driver, other]) each.run("SET", "a", "1");
     for (const words of [
       ["odd.read"],
@@ -88,7 +89,8 @@ describe("a query", () => {
   });
 
   it("shares no part of the kernel with the commits", () => {
-    const [commit, query] = [vi.spyOn(Runner.prototype, "beginCommit"), vi.spyOn(Runner.prototype, "runQuery")];
+    const commit = vi.spyOn(Runner.prototype, "beginCommit");
+    const query = vi.spyOn(Runner.prototype, "runQuery");
     onTestFinished(() => void vi.restoreAllMocks());
     const driver = new Driver();
     driver.run("SET", "a", "1");

@@ -59,7 +59,8 @@ it("a member with the least stake does not lower the step limit of the other mem
 });
 
 it("a member of a restored cluster does not inherit the debt of an old member", () => {
-  const [old, store] = [new Driver(BYZANTINE), new MemoryStore()];
+  const old = new Driver(BYZANTINE);
+  const store = new MemoryStore();
   expect([old.run("WORK", "1500000"), old.run("WORK", "1")]).toEqual([OK, POSTPONED]);
   old.commit([]);
   restoreAsNew(store, fastDigester, old.snapshot().pieces);

@@ -70,7 +70,8 @@ it("reads of missing records do not push other records out of a cache", () => {
   expect(isCached("u")).toBe(true);
 });
 
-const [LARGE_COUNT, LARGE_BYTES] = [8, 100_000];
+const LARGE_COUNT = 8;
+const LARGE_BYTES = 100_000;
 
 /**
  * Sets up a state machine with `count` large values. Its limit on the bytes that one commit reads is enough for `LARGE_COUNT` of

@@ -222,7 +222,8 @@ function commandOf(model: Model, step: Step): { user: string; words: readonly st
 
 it("sessions reply as their model does, and leave no record when they have ended", () => {
   const property = fc.property(fc.array(step, { minLength: 60, maxLength: 120 }), (steps) => {
-    const [driver, model] = [new Driver({ config: CONFIG }), new Model()];
+    const driver = new Driver({ config: CONFIG });
+    const model = new Model();
     driver.run("MSET", "text", "x", "n", "0");
     for (const each of steps) {
       driver.passDeadlines(each.passedMs);

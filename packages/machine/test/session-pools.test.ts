@@ -5,7 +5,9 @@ import fc from "fast-check";
 import { expect, it } from "vitest";
 import { printReply } from "../src/base/print-reply.ts";
 
-const [SESSIONS, BYTES, USERS] = [40, 100_000, 20];
+const SESSIONS = 40;
+const BYTES = 100_000;
+const USERS = 20;
 const ATTACH = ["SESSION.ATTACH", "none", "1", String(30 * 24 * 3_600_000)];
 
 class Shop extends Driver {
@@ -52,7 +54,8 @@ it("idle users and other tenants take no sessions, and a user at its limit leave
 
 it.each([900, 3000])("a reader that stores replies of %i bytes stops no write of its tenant", (bytes) => {
   const shop = new Shop(12_000);
-  const [reader, writer] = [shop.addUser("+getrange TENANT shop"), shop.addUser()];
+  const reader = shop.addUser("+getrange TENANT shop");
+  const writer = shop.addUser();
   const ids = shop.open(reader);
   for (const sequence of [2, 1, 3]) shop.runIn(reader, ids, `GETRANGE page 1 ${bytes}`, sequence);
   for (const line of ["SET more data", "GETDEL page"]) expect(shop.runIn(writer, shop.open(writer, 1), line)).toBe(1);
@@ -72,7 +75,8 @@ it("each user gets its share, and a tenant holds at most three limits for ten mi
   const turn = fc.record({ count: fc.integer({ min: 2, max: SESSIONS }), bytes: fc.integer({ min: 1100, max: 9000 }) });
   const turns = fc.array(turn, { minLength: 8, maxLength: USERS - 3 });
   const property = fc.property(fc.constantFrom(0, 20_000), turns, (quota, each) => {
-    const [shop, singleMax] = [new Shop(quota), 2 * quota || BYTES];
+    const shop = new Shop(quota);
+    const singleMax = 2 * quota || BYTES;
     let stored = 0;
     for (const { bytes, count } of each) {
       const user = shop.addUser();

@@ -253,7 +253,8 @@ describe("a session", () => {
     const driver = new Driver({ time: 1000, config: { sessionsPerUserMax: 2 } });
     driver.user = "ann";
     const open = (): string => driver.cli("SESSION.OPEN TIMEOUT 500").replaceAll('"', "");
-    const [first, second] = [open(), open()];
+    const first = open();
+    const second = open();
     expect(open()).toMatch(/limit of 2 sessions/);
     driver.user = "root";
     expect(driver.cli("SESSION.LIST")).toContain(`"${first}"\n   2) "ann"\n   3) (integer) 0\n   4) (integer) 500`);
@@ -375,7 +376,8 @@ describe("an ordered command", () => {
     fc.assert(
       fc.property(fc.array(attempt, { minLength: 30, maxLength: 80 }), (attempts) => {
         const driver = new SessionDriver();
-        let [generation, applied] = [1, 0];
+        let generation = 1;
+        let applied = 0;
         attach(driver, generation);
         for (const { age, attaches, sequence } of attempts) {
           if (attaches === 0) expect(attach(driver, ++generation)).toContain(`(integer) ${applied}`);

@@ -46,7 +46,8 @@ it("a gap in the archive starts no backup if the directory lacks the space for i
   onTestFinished(() => cluster.close());
   await write(cluster.replica(0), "SET a 1");
   const options = { directory: temporaryDirectory("backups"), everyHours: 1, keep: 2, archive: true };
-  const [directory, newest] = [join(options.directory, cluster.genesis.clusterId, "r1"), scheduledName()];
+  const directory = join(options.directory, cluster.genesis.clusterId, "r1");
+  const newest = scheduledName();
   mkdirSync(directory, { recursive: true });
   const { bavail, bsize } = await statfs(directory);
   // The file is sparse, so it takes no space.
@@ -66,7 +67,8 @@ it("a gap in the archive starts no backup if the directory lacks the space for i
 it("the backups of a member with the name .. stay in the folder of its cluster", async () => {
   const cluster = await createLocalCluster({ replicas: 1 });
   onTestFinished(() => cluster.close());
-  const [replica, directory] = [cluster.replica(0), temporaryDirectory("backups")];
+  const replica = cluster.replica(0);
+  const directory = temporaryDirectory("backups");
   await write(replica, "SET a 1");
   const name = vi.spyOn(replica, "name", "get").mockReturnValue("..");
   const tools = { instruments: createMetrics().instruments, logger: SILENT };

@@ -135,10 +135,8 @@ export async function replayStopped(
       return true;
     },
   });
-  const [records, certificates] = [
-    await readLog(path, incarnation, options, problems),
-    await readCertificates(nodeFiles, options),
-  ];
+  const records = await readLog(path, incarnation, options, problems);
+  const certificates = await readCertificates(nodeFiles, options);
   try {
     const hash = (bytes: Uint8Array): Uint8Array => sha256(concatBytes([genesisHash, bytes]));
     const { first } = clusterOf(options);

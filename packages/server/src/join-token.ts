@@ -65,7 +65,9 @@ export function parseJoinToken(text: string): JoinToken | undefined {
   const addresses = words.flatMap((word) => parseAddress(word) ?? []);
   if (addresses.length === 0) return undefined;
   const hashAt = (at: number): Uint8Array => body.subarray(SEED_BYTES + at, SEED_BYTES + at + HASH_BYTES);
-  const [seed, genesisHash, certificatesHash] = [body.subarray(0, SEED_BYTES), hashAt(0), hashAt(HASH_BYTES)];
+  const seed = body.subarray(0, SEED_BYTES);
+  const genesisHash = hashAt(0);
+  const certificatesHash = hashAt(HASH_BYTES);
   return { seed, genesisHash, epoch: Number(epoch), certificatesHash, name, addresses };
 }
 

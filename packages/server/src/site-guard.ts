@@ -36,7 +36,8 @@ export class SiteGuard {
   }
 
   refusal(headers: IncomingHttpHeaders, localAddress: string | undefined): SiteRefusal | undefined {
-    const [{ host, origin }, { origins, service }] = [headers, this.#options];
+    const { host, origin } = headers;
+    const { origins, service } = this.#options;
     // Browsers always send Host. Load balancers may check the health with HTTP/1.0 and without it.
     if (host === undefined) return undefined;
     if (!this.#isOwnHost(host, localAddress)) {

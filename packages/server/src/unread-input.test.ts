@@ -12,7 +12,8 @@ it("a stream with joined chunks delivers all bytes in order, counts the unread o
     const stream = new Readable({ highWaterMark: 8, read: () => (isReading = true) });
     let heldBytes = 0;
     joinUnreadChunks(stream, { hold: (bytes) => (heldBytes += bytes) });
-    const [sent, received]: [number[], number[]] = [[], []];
+    const sent: number[] = [];
+    const received: number[] = [];
     stream.on("data", (chunk: Buffer) => {
       if (received.push(...chunk) % 3 === 0) stream.pause();
     });

@@ -38,7 +38,8 @@ export class WorkClock {
   }
 
   #leaveOutPause(now: Millis): void {
-    const [before, after] = [this.#sample, this.#usage()];
+    const before = this.#sample;
+    const after = this.#usage();
     const idleMs = now - this.#sampledAt - (cpuMsOf(after) - cpuMsOf(before));
     // A part of the idle time may lie before the last reading.
     if (idleMs > 0 && after.majorPageFault === before.majorPageFault)

@@ -70,7 +70,8 @@ export class ManualReplica {
         const name = sent.map((word) => Buffer.from(word).toString()).join(" ");
         this.sent.push({ way, name, answer });
       };
-    const [log, read] = [record("log"), record("read")];
+    const log = record("log");
+    const read = record("read");
     this.replica = new Proxy<RunningReplica>(solo, {
       get(target, key) {
         if (key === "submit") return (submission: { words: Words }, answer: never) => log(submission.words, answer);

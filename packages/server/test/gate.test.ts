@@ -134,7 +134,9 @@ it("keeps reset connections apart, although they have no addresses", async () =>
 describe("the account", () => {
   it("closes the largest clients, counts each of them, and logs one in a second", async () => {
     const { gate, lines, pair, reasons } = await openGate();
-    const [small, large, later] = [await pair(), await pair(), await pair()];
+    const small = await pair();
+    const large = await pair();
+    const later = await pair();
     const clock = vi.spyOn(performance, "now").mockReturnValue(1);
     large.client.admit("ann");
     large.client.hold(700_000);
@@ -177,7 +179,8 @@ describe("the account", () => {
     const user = { owner: "user ann", disconnect };
     gate.tlsMemory.reserve(user, 2_000_000);
     atEnd(() => gate.tlsMemory.reserve(user, 0));
-    const [{ client }] = [await pair(), await pair(connectTls({ ...address, ...TLS }), "secureConnection")];
+    const { client } = await pair();
+    await pair(connectTls({ ...address, ...TLS }), "secureConnection");
     expect([client.isClosed, disconnect.mock.calls]).toEqual([true, []]);
   });
 
@@ -222,7 +225,8 @@ describe("the account", () => {
   });
 
   it("closes many tiny clients at once, so that it seldom ranks them", () => {
-    const [gate, disconnect] = [new Gate(), vi.fn()];
+    const gate = new Gate();
+    const disconnect = vi.fn();
     gate.limitMemory(640);
     for (let at = 0; at <= 640; at++) gate.memory.reserve({ disconnect }, 1);
     expect(disconnect).toHaveBeenCalledTimes(10);
@@ -260,7 +264,8 @@ it.each([
   ["closes no client if a garbage collection ends the shortage", true, []],
 ])("short memory %s", async (_, isGarbage, expected) => {
   const { measured, pair, reasons } = await openGate();
-  const [busy, unanswered] = [await pair(), await pair()];
+  const busy = await pair();
+  const unanswered = await pair();
   measured.isShort = () => !isGarbage || measured.collectGarbage.mock.calls.length === 0;
   busy.near.on("data", () => busy.near.write("ok"));
   busy.client.hold(300_000);
@@ -275,7 +280,8 @@ it("lanes get equal time, however many connections they have, and leave the even
   let now = 0;
   const clock = vi.spyOn(performance, "now").mockImplementation(() => now);
   atEnd(() => clock.mockRestore());
-  const [turns, usedMs] = [new Turns(ignore), { many: 0, one: 0 }];
+  const turns = new Turns(ignore);
+  const usedMs = { many: 0, one: 0 };
   const add = (lane: keyof typeof usedMs, ms: number): void => {
     const takeTurn = async (): Promise<void> => {
       if (now < 400) add(lane, ms);
@@ -298,7 +304,8 @@ it("a connection gets large slices while its own slices are quick, even beside a
   let now = 0;
   const clock = vi.spyOn(performance, "now").mockImplementation(() => now);
   atEnd(() => clock.mockRestore());
-  const [turns, durations] = [new Turns(ignore), [1, 1, 1, 1, 50, 8, 1, 1]];
+  const turns = new Turns(ignore);
+  const durations = [1, 1, 1, 1, 50, 8, 1, 1];
   const sizes: number[] = [];
   const takeTurn = (bytes: number): void => {
     sizes.push(bytes / 1024);
@@ -355,7 +362,8 @@ it("a slice keeps little more memory alive than its length, even if it is the en
 
 it("the waiting work of a connection keeps its order, and takes turns with that of the owner's other connections", async () => {
   const { pair } = await openGate();
-  const [busy, other] = [await pair(), await pair()];
+  const busy = await pair();
+  const other = await pair();
   const order: string[] = [];
   const steps = ["a", "b", "c"].map((name) =>
     busy.client.nextTurn().then(() => order.push(name, `${busy.client.hasTime()}`)),

@@ -100,7 +100,8 @@ it("a renegotiation cannot contain certificates", async () => {
 
 it("refused renegotiations take turns by their time", async () => {
   const { address, pair } = await openPort();
-  const [clients, steps] = [[] as TLSSocket[], useSlowSteps(100)];
+  const clients = [] as TLSSocket[];
+  const steps = useSlowSteps(100);
   for (let at = 0; at < 10; at++) {
     const far = connectTls({ ...address, maxVersion: "TLSv1.2", rejectUnauthorized: false });
     const [{ near }] = await Promise.all([pair(far, "secureConnection"), once(far, "secureConnect")]);
@@ -114,7 +115,8 @@ it("refused renegotiations take turns by their time", async () => {
 
 it("slow handshakes take turns by their time, and none is left out", async () => {
   const { dial, server } = await openPort();
-  const [identity, steps] = [forgedChain(0), useSlowSteps(100)];
+  const identity = forgedChain(0);
+  const steps = useSlowSteps(100);
   server.prependListener("secureConnection", steps.step);
   for (let at = 0; at < 20; at++) dial(identity);
   await waitUntil(() => steps.count === 20);

@@ -20,7 +20,8 @@ export async function openGate({ hasUsers = false, server = createServer() as Se
   const gate = new Gate(measured);
   // This runs last, when all sockets are closed.
   atEnd(() => waitUntil(() => gate.isEmpty, "an empty gate"));
-  const [reasons, lines]: [unknown[], object[]] = [[], []];
+  const reasons: unknown[] = [];
+  const lines: object[] = [];
   const counter = () => ({ inc: ({ reason }: Labels) => reasons.push(reason) });
   gate.limitMemory(bytesMax);
   gate.guard(server, "test", {

@@ -9,7 +9,8 @@ import { tlsOptions } from "../src/certificates.ts";
 import { tcpOf } from "../src/socket-input.ts";
 import { ignore, openGate, TLS, tlsServer } from "./open-gate.ts";
 
-const [CLIENTS, RECORDS] = [20, 200];
+const CLIENTS = 20;
+const RECORDS = 200;
 
 async function openTlsGate(hasUsers = true) {
   const server = tlsServer();
@@ -115,7 +116,8 @@ it("a client that updates its keys each minute stays connected", async () => {
 
 it.each(["TLSv1.2", "TLSv1.3"] as const)("hellos of %s that arrive at once take turns", async (maxVersion) => {
   const { pair } = await openTlsGate();
-  const [hello, sockets] = [await clientHello({ ...TLS, maxVersion }), [] as Socket[]];
+  const hello = await clientHello({ ...TLS, maxVersion });
+  const sockets = [] as Socket[];
   for (let at = 0; at < 100; at++) sockets.push((await pair()).far);
   const answers = useSlowSteps(0);
   for (const socket of sockets) socket.once("data", answers.step).write(hello);
@@ -127,7 +129,8 @@ it.each(["TLSv1.2", "TLSv1.3"] as const)("hellos of %s that arrive at once take 
 // Only Linux has several loopback addresses by default.
 it.runIf(process.platform === "linux")("a handshake does not wait for all those of another address", async () => {
   const { address, pair } = await openTlsGate();
-  const [hello, sockets] = [await clientHello(TLS), [] as Socket[]];
+  const hello = await clientHello(TLS);
+  const sockets = [] as Socket[];
   for (let at = 0; at < 200; at++) sockets.push((await pair(connect({ ...address, localAddress: "127.0.0.2" }))).far);
   const { far } = await pair();
   let answers = 0;
@@ -139,7 +142,8 @@ it.runIf(process.platform === "linux")("a handshake does not wait for all those 
 
 it("a new handshake does not wait for all silent ones of its address", async () => {
   const { pair } = await openTlsGate();
-  const [hello, sockets] = [await clientHello(TLS), [] as Socket[]];
+  const hello = await clientHello(TLS);
+  const sockets = [] as Socket[];
   for (let at = 0; at < 200; at++) sockets.push((await pair()).far);
   useSlowSteps(2000).step();
   const { far } = await pair();
@@ -173,7 +177,8 @@ async function floodsBeforeMessage(localAddress: string, { isFirst }: { isFirst:
   const first = isFirst ? await takeOver() : undefined;
   for (let at = 0; at < 40; at++) floods.push(await takeOver(localAddress));
   const { far, near, records } = first ?? (await takeOver());
-  const [steps, served] = [useSlowSteps(10), new Set()];
+  const steps = useSlowSteps(10);
+  const served = new Set();
   for (const flood of floods) {
     const { push } = flood.near.resume();
     flood.near.push = (chunk) => {

@@ -82,7 +82,8 @@ it.each([
     ...crashAndReplay(seed, members, byzantine, window),
   }));
   for (const { acknowledged, differs, hasUnread, list, seed } of runs) {
-    const [missing, twice] = [acknowledged.filter((one) => !list.includes(one)), list.length - new Set(list).size];
+    const missing = acknowledged.filter((one) => !list.includes(one));
+    const twice = list.length - new Set(list).size;
     expect({ seed, missing, twice, differs, hasUnread }).toEqual({
       seed,
       missing: [],

@@ -29,7 +29,8 @@ function ignoreLag(): void {
     let frame = isSupervisorFrame(bytes) ? decodeFrame(bytes) : undefined;
     if (frame?.kind === NO_OFFER) frame = { ...frame, ageMs: 0 };
     else if (frame?.kind === READY) {
-      const [key, { index, membership, time }] = [toyKey(from, 0), this.machine];
+      const key = toyKey(from, 0);
+      const { index, membership, time } = this.machine;
       const numbers = [membership.epoch, index, time].map(String);
       const statement = memberStatement(CLUSTER, ["ready", `m${from}`, frame.directory, ...numbers]);
       frame = { ...frame, index, time, signature: toyKeys([key]).sign(key, statement) };

@@ -14,7 +14,8 @@ const bits = (content: Buffer): Buffer => der(3, Buffer.of(0), content);
 const nameOf = (at: number): Buffer => sequence(der(0x31, sequence(hex("0603550403"), der(12, Buffer.from(`c${at}`)))));
 /** Returns an odd number of 3,072 bits. That is the longest RSA key for which OpenSSL accepts a long exponent. */
 const longNumber = (first: number): Buffer => Buffer.concat([Buffer.of(first), randomBytes(382), Buffer.of(1)]);
-const [RSA, RSA_WITH_SHA256] = [hex("300d06092a864886f70d0101010500"), hex("300d06092a864886f70d01010b0500")];
+const RSA = hex("300d06092a864886f70d0101010500");
+const RSA_WITH_SHA256 = hex("300d06092a864886f70d01010b0500");
 const VALIDITY = sequence(der(23, Buffer.from("200101000000Z")), der(23, Buffer.from("400101000000Z")));
 
 function certificate(at: number, key: Buffer): string {

@@ -4,7 +4,8 @@ import { Progress } from "./progress.ts";
 it("the progress of 400 files takes twenty lines", () => {
   const log = vi.spyOn(console, "log").mockImplementation(() => {});
   onTestFinished(() => log.mockRestore());
-  const [progress, files] = [new Progress(), Array.from({ length: 400 })];
+  const progress = new Progress();
+  const files = Array.from({ length: 400 });
   progress.onTestRunStart(files);
   for (const _ of files) progress.onTestModuleEnd();
   expect(log).toHaveBeenCalledTimes(20);

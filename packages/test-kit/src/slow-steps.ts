@@ -15,7 +15,8 @@ export interface SlowSteps {
  */
 export function useSlowSteps(ms: number): SlowSteps {
   const { now } = performance;
-  let [addedMs, inTurn] = [0, 0];
+  let addedMs = 0;
+  let inTurn = 0;
   performance.now = () => now.call(performance) + addedMs;
   atEnd(() => (performance.now = now));
   const steps = {

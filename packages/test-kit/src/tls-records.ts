@@ -4,7 +4,9 @@ import type { Socket } from "node:net";
 import { Duplex } from "node:stream";
 import { type ConnectionOptions, connect } from "node:tls";
 
-const [ALERT, HANDSHAKE, DATA] = [21, 22, 23];
+const ALERT = 21;
+const HANDSHAKE = 22;
+const DATA = 23;
 const TAG_BYTES = 16;
 
 export interface TlsRecords {
@@ -42,7 +44,8 @@ export async function takeOverTls(tcp: Socket, options: ConnectionOptions = {}):
   while (socket.writableLength > 0) await new Promise(setImmediate);
   tcp.removeAllListeners("data").resume();
   const record = (type: number, content: Uint8Array): Buffer => {
-    const [nonce, head] = [Buffer.from(keys.iv), Buffer.of(DATA, 3, 3, 0, 0)];
+    const nonce = Buffer.from(keys.iv);
+    const head = Buffer.of(DATA, 3, 3, 0, 0);
     nonce.writeInt32BE(nonce.readInt32BE(8) ^ keys.used++, 8);
     head.writeUInt16BE(content.length + 1 + TAG_BYTES, 3);
     const cipher = createCipheriv("aes-128-gcm", keys.key, nonce).setAAD(head);

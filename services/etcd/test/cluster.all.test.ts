@@ -55,7 +55,8 @@ it("a snapshot has the form that etcdctl checks, and each restore of it ends the
   await old.put("a", "x".repeat(1_400_000));
   const blobs: Uint8Array[] = [];
   for await (const { blob } of old.raw.open<{ blob: Uint8Array }>("Snapshot", {}, true).responses) blobs.push(blob);
-  const [bytes, backup] = [Buffer.concat(blobs), join(temporaryDirectory("snapshot"), "snapshot.db")];
+  const bytes = Buffer.concat(blobs);
+  const backup = join(temporaryDirectory("snapshot"), "snapshot.db");
   expect([bytes.length % 512, bytes.subarray(-32)]).toEqual([
     32,
     createHash("sha256").update(bytes.subarray(0, -32)).digest(),
@@ -104,17 +105,16 @@ it("quorate import follows a source through its restart, begins anew after a kil
   source = await TestClient.connect(from!.etcdUrl(0));
   await source.call("DeleteRange", { key: "k1", range_end: "k2" });
   await caughtUp();
-  const [output, exit] = [once(importer.stdout!, "data"), once(importer, "exit")];
+  const output = once(importer.stdout!, "data");
+  const exit = once(importer, "exit");
   importer.kill("SIGINT");
   expect([(await exit)[0], String(await output)]).toEqual([
     0,
     expect.stringMatching(/^both stores are equal .* 1 leases/),
   ]);
   const contents = [source, target].map(async (client) => {
-    const [{ header, kvs }, { grantedTTL, keys }] = [
-      await client.call("Range", EVERYTHING),
-      await client.call("LeaseTimeToLive", { ID, keys: true }),
-    ];
+    const { header, kvs } = await client.call("Range", EVERYTHING);
+    const { grantedTTL, keys } = await client.call("LeaseTimeToLive", { ID, keys: true });
     return { revision: header.revision, kvs, grantedTTL, keys };
   });
   expect(await contents[1]).toEqual(await contents[0]);

@@ -36,8 +36,10 @@ export class Model {
   }
 
   #put(key: string, value: string, lease: string): void {
-    const [before, modRevision] = [this.#keys.get(key), this.revision + 1];
-    const [createRevision, version] = [before?.createRevision ?? modRevision, (before?.version ?? 0) + 1];
+    const before = this.#keys.get(key);
+    const modRevision = this.revision + 1;
+    const createRevision = before?.createRevision ?? modRevision;
+    const version = (before?.version ?? 0) + 1;
     const after = { key, value, createRevision, modRevision, version, lease };
     this.#keys.set(key, after);
     this.events.push({ after, before });

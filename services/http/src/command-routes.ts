@@ -55,7 +55,8 @@ async function sendAnswers(exchange: Exchange, finished: MeasuredCommand[]): Pro
   let replyBytes = finished.reduce((sum, { bytes }) => sum + bytes, 0);
   writer.add('{"answers":[');
   for (finished.reverse(); finished.length > 0; ) {
-    const [command, bytesBefore] = [finished.pop()!, writer.bytes];
+    const command = finished.pop()!;
+    const bytesBefore = writer.bytes;
     writer.write(toAnswer(command));
     if (finished.length > 0) writer.add(",");
     replyBytes -= command.bytes;

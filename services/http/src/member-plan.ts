@@ -36,7 +36,8 @@ export function planChange(now: Situation, change: MemberChange): MemberPlan {
     return { before: stage, during: stage, after: stage, risks: [], notes: [] };
   }
   const next = { ...committeeAfter(now, change), failed: now.failed };
-  const [before, after] = [stageOf(now), stageOf(next)];
+  const before = stageOf(now);
+  const after = stageOf(next);
   // The current members decide until the change is committed, and the hand-over needs a quorum of both committees.
   const during = { ...before, failuresLeft: Math.min(before.failuresLeft, after.failuresLeft) };
   return { before, during, after, risks: risksOf(now, next), notes: notesOf(before, after) };
@@ -105,7 +106,8 @@ function newMember({ members }: Composition, name: string, stake: number): Epoch
 }
 
 function risksOf(now: Situation, next: Situation): readonly PlanRemark[] {
-  const [before, after] = [stageOf(now), stageOf(next)];
+  const before = stageOf(now);
+  const after = stageOf(next);
   const members = after.failed;
   if (after.failuresLeft < 0) {
     const text = `after the change, the cluster has no quorum without ${listed(members)}; start or replace ${listed(members)} first`;

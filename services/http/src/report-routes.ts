@@ -93,7 +93,8 @@ export async function getBackup(exchange: Exchange): Promise<void> {
       "LOADING",
       "this replica has no data, recovers them, differs from other members, or sends too many backups; use another one",
     );
-  const [{ backup }, { response }] = [outcome, exchange];
+  const { backup } = outcome;
+  const { response } = exchange;
   try {
     exchange.beginStream("application/octet-stream");
     for (const bytes of backup.bytes) {

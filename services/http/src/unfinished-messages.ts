@@ -7,7 +7,8 @@ export const MESSAGE_PARTS_MAX = 1024;
 /** The memory of such a part, even if it has only one byte. */
 const PART_BYTES = 200;
 /** The bits of a frame's first byte (RFC 6455). */
-const [FINAL, CONTROL] = [0x80, 0x08];
+const FINAL = 0x80;
+const CONTROL = 0x08;
 const CLOSE_FRAME = 0x88;
 /** The header of a short frame from a client, including its mask. */
 const HEADER_BYTES = 6;
@@ -55,7 +56,8 @@ export class UnfinishedMessage {
 }
 
 export function countUnfinishedMessages(carrier: Socket): void {
-  const [reserve, message] = [gatedClient(carrier).reservation(), new UnfinishedMessage()];
+  const reserve = gatedClient(carrier).reservation();
+  const message = new UnfinishedMessage();
   // This runs before the library, so that a finished message does not count twice.
   carrier.prependListener("data", (chunk: Buffer) => reserve(message.add(chunk)));
 }

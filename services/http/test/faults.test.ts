@@ -44,7 +44,8 @@ describe("POST /v1/faults", () => {
   it("needs the permission to manage users", async () => {
     const { caused, faults } = controls([{ name: "solo-1", ...running }]);
     const { command, fetch } = await openServer({ faults });
-    const [root, ann] = ["r".repeat(32), "a".repeat(32)];
+    const root = "r".repeat(32);
+    const ann = "a".repeat(32);
     expect((await command("USER.SET", "root", "TOKEN", root, "+@all")).status).toBe(200);
     const as = (token: string) => ({ authorization: `Bearer ${token}` });
     const words = ["USER.SET", "ann", "TOKEN", ann, "+@read"];

@@ -150,7 +150,8 @@ describe("authentication", () => {
 
   it("limits users to their permissions, also inside transactions", async () => {
     const { fetch } = await openServer();
-    const [root, ann] = ["r".repeat(40), "a".repeat(40)];
+    const root = "r".repeat(40);
+    const ann = "a".repeat(40);
     const as = (token: string, words: (string | number)[], path = "/v1/commands", more: object = {}) =>
       fetch(path, { method: "POST", headers: { authorization: `Bearer ${token}` }, json: { words, ...more } });
     await fetch("/v1/commands", {
@@ -450,7 +451,8 @@ describe("limits", () => {
     const { fetch, command } = await openServer();
     const big = "x".repeat(100_000);
     await command("SET", "big", big);
-    const [steps, { write }] = [useSlowSteps(100), JsonWriter.prototype];
+    const steps = useSlowSteps(100);
+    const { write } = JsonWriter.prototype;
     const spy = vi.spyOn(JsonWriter.prototype, "write").mockImplementation(function (this: JsonWriter, value) {
       if (value === big) steps.step();
       write.call(this, value);
@@ -467,7 +469,8 @@ describe("limits", () => {
     const { connect, command, lines } = await openServer({ clientMemoryBytes: 15_000_000 });
     await command("SET", "big", "x".repeat(200_000));
     const greedy = connect();
-    let [bytes, isClosed] = [0, false];
+    let bytes = 0;
+    let isClosed = false;
     greedy.on("data", (data) => {
       if (bytes === 0) greedy.pause();
       bytes += data.length;

@@ -3,7 +3,8 @@ import { openServer } from "./open-server.ts";
 
 it("every user may list the members, and only administrators may change them", async () => {
   const { command, fetch } = await openServer({ name: "r1" });
-  const [root, ann] = ["r".repeat(32), "a".repeat(32)];
+  const root = "r".repeat(32);
+  const ann = "a".repeat(32);
   const as = (token: string) => ({ headers: { authorization: `Bearer ${token}` } });
   await command("USER.SET", "root", "TOKEN", root, "+@all");
   const words = ["USER.SET", "ann", "TOKEN", ann, "+@read", "+@write"];

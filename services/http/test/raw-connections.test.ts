@@ -249,7 +249,8 @@ it.each([1, 5, 1000, 100_000])("only unfinished WebSocket messages count, in chu
   const pings = Array(100).fill(frame(0, 0x89, 0x80));
   const fragments = [frame(1, 1, 0x81), ...Array(99).fill(frame(1, 0, 0x81))];
   const countOf = (...frames: Buffer[]): number => {
-    const [message, input] = [new UnfinishedMessage(), Buffer.concat(frames)];
+    const message = new UnfinishedMessage();
+    const input = Buffer.concat(frames);
     let bytes = 0;
     for (let at = 0; at < input.length; at += size) bytes = message.add(input.subarray(at, at + size));
     return bytes;

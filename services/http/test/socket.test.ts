@@ -72,7 +72,8 @@ describe("/v1/ws", () => {
 
   it("supports MULTI, EXEC and WATCH", async () => {
     const server = await openServer();
-    const [one, other] = [await open(server), await open(server)];
+    const one = await open(server);
+    const other = await open(server);
     await one.run("WATCH", "a");
     expect(await one.run("MULTI")).toMatchObject({ reply: "OK" });
     expect(await one.run("INCR", "a")).toMatchObject({ reply: "QUEUED" });
@@ -142,15 +143,15 @@ describe("/v1/ws", () => {
 
   it("closes the WebSockets that have signed in with a removed secret, and no others", async () => {
     const server = await openServer();
-    const [old, token, first] = ["o".repeat(32), "t".repeat(32), await open(server)];
+    const old = "o".repeat(32);
+    const token = "t".repeat(32);
+    const first = await open(server);
     await first.run("USER.SET", "root", "TOKEN", old, "TOKEN", token, "PASSWORD", "old password", "+@all");
     const bearer = (secret: string) => open(server, { authorization: `Bearer ${secret}` });
-    const [leaked, byPassword, changed, kept] = [
-      await bearer(old),
-      await open(server),
-      await bearer(old),
-      await bearer(token),
-    ];
+    const leaked = await bearer(old);
+    const byPassword = await open(server);
+    const changed = await bearer(old);
+    const kept = await bearer(token);
     byPassword.send({ id: 1, kind: "auth", user: "root", secret: "old password" });
     changed.send({ id: 1, kind: "auth", secret: token });
     for (const client of [byPassword, changed]) expect(await client.run("PING")).toMatchObject({ reply: "PONG" });
@@ -162,10 +163,12 @@ describe("/v1/ws", () => {
 
   it("keeps more WebSockets of one password than a sign-in queue holds, when their user loses a token", async () => {
     const server = await openServer();
-    const [token, first] = ["t".repeat(32), await open(server)];
+    const token = "t".repeat(32);
+    const first = await open(server);
     await first.run("USER.SET", "root", "TOKEN", token, "PASSWORD", "open sesame", "+@all");
     const basic = () => open(server, { authorization: `Basic ${btoa("root:open sesame")}` });
-    const [leaked, kept] = [await open(server, { authorization: `Bearer ${token}` }), [await basic()]];
+    const leaked = await open(server, { authorization: `Bearer ${token}` });
+    const kept = [await basic()];
     while (kept.length < 40) kept.push(await basic());
     await kept[0]!.run("USER.SET", "root", "REVOKE", createHash("sha256").update(token).digest("hex"));
     await waitUntil(() => leaked.closed !== undefined);
@@ -179,7 +182,8 @@ describe("/v1/ws", () => {
     const secret = "s".repeat(32);
     const early = await open(server);
     await early.run("USER.SET", "root", "TOKEN", secret, "+@all");
-    const [stranger, root] = [await open(server), await open(server, { authorization: `Bearer ${secret}` })];
+    const stranger = await open(server);
+    const root = await open(server, { authorization: `Bearer ${secret}` });
     await waitUntil(() => stranger.closed !== undefined);
     expect(stranger.closed?.code).toBe(1008);
     expect(await root.run("GET", "a")).toMatchObject({ outcome: "committed" });
@@ -329,7 +333,8 @@ describe("/v1/ws", () => {
     // Otherwise the server may stop reading commands in time.
     const limits = { responseBytesMax: 3_000_000, sendBufferBytesMax: 1_000_000_000 };
     const server = await openServer({ limits });
-    const [client, other] = [await open(server), await open(server)];
+    const client = await open(server);
+    const other = await open(server);
     await client.run("SET", "big", "x".repeat(200_000));
     client.socket.pause();
     for (let at = 0; at < 200; at++) client.send({ id: at, kind: "command", words: ["GET", "big"] });
@@ -346,7 +351,8 @@ describe("/v1/ws", () => {
 
   it("disconnects the client with the largest buffers, including queued commands, at the memory limit", async () => {
     const server = await openServer({ clientMemoryBytes: 1_600_000 });
-    const [small, large] = [await open(server), await open(server)];
+    const small = await open(server);
+    const large = await open(server);
     for (const [client, bytes] of [
       [small, 600_000],
       [large, 960_000],

@@ -79,7 +79,9 @@ describe("/v1/watch", () => {
 
   it("sends only the changes of the selected keys, and every flush", async () => {
     const open = await openServer();
-    const [one, some, all] = [await watch(open, "?key=a%2F1"), await watch(open, "?prefix=a/"), await watch(open)];
+    const one = await watch(open, "?key=a%2F1");
+    const some = await watch(open, "?prefix=a/");
+    const all = await watch(open);
     for (let at = 0; at < 30; at++) await open.command("SET", `${at % 2 === 0 ? "a" : "b"}/${at % 5}`, at);
     await open.command("FLUSHALL");
     await waitUntil(() => all.changes.length === 31 && one.changes.length === 4 && some.changes.length === 16);

@@ -65,7 +65,8 @@ const GAS_PRICE_MAX = 10n ** 13n;
  * The default gas limit of a transaction, which is Ethereum's, and the highest limit that a genesis may set. With more gas, a
  * transaction could allocate too much memory.
  */
-const [TRANSACTION_GAS_DEFAULT, TRANSACTION_GAS_MAX] = [2 ** 24, 2 ** 28];
+const TRANSACTION_GAS_DEFAULT = 2 ** 24;
+const TRANSACTION_GAS_MAX = 2 ** 28;
 const WORD_MAX = 2n ** 256n - 1n;
 
 function schema() {

@@ -50,7 +50,8 @@ it("honest payments finish and balances add up while a member sends forged, repe
       rpc(url, "eth_getBalance", address, block.number),
     ),
   );
-  const [paid, fees] = [10n * BigInt(PAYMENTS), 21_000n * BigInt(PAYMENTS)];
+  const paid = 10n * BigInt(PAYMENTS);
+  const fees = 21_000n * BigInt(PAYMENTS);
   expect(balances.map(BigInt)).toEqual([FUNDS - paid - fees, FUNDS + paid, FUNDS, fees]);
   // A quarter of 2,000,000 steps a second pays for one such transaction in three seconds of log time.
   const slow = Number(await rpc(url, "eth_getTransactionCount", mallory.address, block.number));

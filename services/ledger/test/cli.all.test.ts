@@ -84,7 +84,8 @@ it("a restored cluster and its new member continue the chain of the backup, and 
 });
 
 it("a member that joins a restored cluster has 1,000 old values, and returns a block that takes several queries", async () => {
-  const [alice, chance] = [new Wallet(1), new Chance(`${SEED}`)];
+  const alice = new Wallet(1);
+  const chance = new Chance(`${SEED}`);
   const before = await startProcessCluster({ replicas: 1, ledger: ledgerOf([alice]) });
   const send = (fields: Fields) =>
     rpcWithRetries(before.httpUrl(0), "eth_sendRawTransactionSync", alice.sign(fields).raw);
@@ -94,7 +95,8 @@ it("a member that joins a restored cluster has 1,000 old values, and returns a b
   ]) as [string, ...string[]][];
   const recorded = new Map<string, readonly string[]>();
   while (recorded.size < 125) {
-    const [at, value] = [chance.below(4), chance.below(3)];
+    const at = chance.below(4);
+    const value = chance.below(3);
     const changes = [
       { to: new Wallet(2 + at).address, value },
       { to: STORE, data: word(at) + word(value).slice(2) },
@@ -124,7 +126,8 @@ it("a member that joins a restored cluster has 1,000 old values, and returns a b
 });
 
 it("the command of docs/ledger.md blocks a sender when the operator approves", async () => {
-  const [alice, key] = [new Wallet(1), join(temporaryDirectory("operator"), "operator.pem")];
+  const alice = new Wallet(1);
+  const key = join(temporaryDirectory("operator"), "operator.pem");
   const operators = [(await quorate("key", "make", key)).stdout.trim()];
   const url = (await startProcessCluster({ replicas: 1, ledger: ledgerOf([alice]), operators })).httpUrl(0);
   const page = readFileSync(new URL("../../../docs/ledger.md", import.meta.url), "utf8");

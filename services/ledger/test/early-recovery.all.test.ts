@@ -19,7 +19,8 @@ const decoded = (raw: Uint8Array) => decodeTransaction(raw) as SignedTransaction
 
 it("the other thread recovers an expected signer, and the main thread all others", async () => {
   const here = vi.fn(native);
-  const [early, alice] = [new EarlyRecovery(here), new Wallet(1)];
+  const early = new EarlyRecovery(here);
+  const alice = new Wallet(1);
   let waitMs = 10;
   await waitUntil(async () => {
     const raw = fromHex(alice.sign({ to: COUNTER }).raw);
@@ -95,7 +96,8 @@ require("node:module").syncBuiltinESMExports();
 `;
 
 it("with four cores, the bundled command gets keys from the other thread, and still ends in order", async () => {
-  const [folder, alice] = [temporaryDirectory("cores"), new Wallet(1)];
+  const folder = temporaryDirectory("cores");
+  const alice = new Wallet(1);
   const preload = join(folder, "four-cores.cjs");
   writeFileSync(preload, FOUR_CORES);
   const cluster = await startProcessCluster({

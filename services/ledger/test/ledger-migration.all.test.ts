@@ -14,7 +14,8 @@ const SLOTS = scaled({ small: 12_000, all: 12_000, long: 50_000 });
 it("an export imports into a new ledger with an equal state, even if the import is killed", {
   timeout: 600_000,
 }, async () => {
-  const [alice, guide] = [new Wallet(1), new Guide()];
+  const alice = new Wallet(1);
+  const guide = new Guide();
   const { allocations } = ledgerOf([alice]) as { allocations: Record<string, object> };
   const storage = Object.fromEntries(
     Array.from({ length: SLOTS }, (_, at) => [word(2n ** 255n + BigInt(at)), word(2n ** 200n)]),

@@ -12,7 +12,8 @@ import { rpcWithRetries as rpc } from "./rpc.ts";
 import { type Fields, Wallet, word } from "./wallet.ts";
 
 const WAIT_MS = 240_000;
-const [OWNER, RELAYER] = [1, 2];
+const OWNER = 1;
+const RELAYER = 2;
 const owner = new Wallet(OWNER);
 
 function startLedger(chainId: number, replicas: number) {
@@ -36,7 +37,8 @@ async function startInBackground(...args: readonly string[]) {
 const nonceAt = async (url: string) => Number(await rpc(url, "eth_getTransactionCount", owner.address, "latest"));
 
 async function transact(url: string, fields: Fields) {
-  const [chainId, nonce] = [Number(await rpc(url, "eth_chainId")), await nonceAt(url)];
+  const chainId = Number(await rpc(url, "eth_chainId"));
+  const nonce = await nonceAt(url);
   const { hash, raw } = owner.sign({ ...fields, chainId, nonce, gas: 10_000_000 });
   await rpc(url, "eth_sendRawTransaction", raw);
   const receiptOf = () => rpc(url, "eth_getTransactionReceipt", hash);
@@ -68,13 +70,12 @@ it("after recover from a survivor that lacks a deposit, the runbook backs all to
   timeout: 1_800_000,
 }, async () => {
   const [home, away] = await Promise.all([startLedger(HOME, 4), startLedger(AWAY, 1)]);
-  const [old, b] = [home.httpUrl(1), away.httpUrl(0)];
+  const old = home.httpUrl(1);
+  const b = away.httpUrl(0);
   const first = await deployBridge(old, b);
   const token = await deploy(old, TOKEN, "()");
-  const [bridged, types] = [
-    createdAddress(owner.address, BigInt(await nonceAt(b))),
-    "address,address,uint256,uint256)",
-  ];
+  const bridged = createdAddress(owner.address, BigInt(await nonceAt(b)));
+  const types = "address,address,uint256,uint256)";
   const vault = await deploy(
     old,
     artifactOf("TokenVault"),
@@ -109,10 +110,8 @@ it("after recover from a survivor that lacks a deposit, the runbook backs all to
   await waitUntil(() => rpc(a, "quorate_getTerm").then(Boolean, () => false), "the new cluster", WAIT_MS);
   expect([await send(a, 1), await send(b, 30)]).toEqual([toHex(encodeCall("Closed()")), "ok"]);
 
-  const [urls, ends] = [
-    [a, b],
-    [vault, bridged],
-  ];
+  const urls = [a, b];
+  const ends = [vault, bridged];
   for (const [at, url] of urls.entries()) expect(await call(url, first.gateways[at]!, "close()")).toBe("ok");
   first.relayer.kill("SIGKILL");
   const reconcile = (...more: string[]) => quorate("bridge", "reconcile", a, b, "--vault", vault, ...more);

@@ -127,7 +127,8 @@ it("subscriptions and filters get each block and each matching log once", async 
   for (const params of [["newHeads"], ["logs", filter]]) socket.send(JSON.stringify(request("eth_subscribe", params)));
   await waitUntil(() => messages.length === 2, "the subscriptions");
   const [heads, logs] = messages.map(({ result }) => result);
-  const [blockFilter, logFilter] = [await rpc(url, "eth_newBlockFilter"), await rpc(url, "eth_newFilter", filter)];
+  const blockFilter = await rpc(url, "eth_newBlockFilter");
+  const logFilter = await rpc(url, "eth_newFilter", filter);
   const pendingFilter = await rpc(url, "eth_newPendingTransactionFilter");
   const hashes = [];
   for (let at = 0; at < 6; at++)

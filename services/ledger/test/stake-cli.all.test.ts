@@ -125,7 +125,8 @@ it("a new candidate takes a seat, replaces its replica and leaves, and a restore
   await Promise.all([0, 1, 2, 3].map((index) => cluster.kill(index)));
   const restored = await startProcessCluster({ replicas: 4, byzantine: 1, backup, readyMs: WAIT_MS });
   for (const index of [0, 1, 2, 3]) {
-    const [config, { host, port }] = [join(restored.directoryOf(index), "quorate.yaml"), restored.peerAddress(index)];
+    const config = join(restored.directoryOf(index), "quorate.yaml");
+    const { host, port } = restored.peerAddress(index);
     await quorate(
       index + 1,
       "stake",

@@ -72,7 +72,8 @@ describe("docs/redis.md", () => {
     ["docs/users.md", read("users.md"), 6],
     ["docs/retries.md", read("retries.md"), 1],
   ] as const)("shows what the examples print in %s", async ([, text, least]) => {
-    const [ports, examples] = [await openCluster(), consoleExamples(text)];
+    const ports = await openCluster();
+    const examples = consoleExamples(text);
     expect(examples.length).toBeGreaterThan(least);
     for (const { line, output } of examples) {
       const command = line

@@ -29,7 +29,8 @@ it(`no search misses a write through another replica, in ${PAIRS} pairs`, { time
   const runPairs = async (first: number): Promise<void> => {
     const clients = await connectAll();
     for (let pair = first; pair < PAIRS; pair += CLIENTS) {
-      const [writer, reader] = [clients[pair % 3]!, clients[(pair + 1 + (pair % 2)) % 3]!];
+      const writer = clients[pair % 3]!;
+      const reader = clients[(pair + 1 + (pair % 2)) % 3]!;
       await writer.run("HSET", `pair:${first}`, "text", `client${first} word${pair}`);
       // The second word finds the key only if the index still has the text before.
       const query = `(client${first} word${pair} -word${pair - CLIENTS + PAIRS * Number(pair < CLIENTS)})`;
@@ -61,7 +62,8 @@ it("a search has the form of each protocol, also in a transaction", async () => 
 
 it("the typed methods write documents and find them", async () => {
   const client = openClient();
-  const [documents, search] = [documentsOf(client), searchOf(client)];
+  const documents = documentsOf(client);
+  const search = searchOf(client);
   const fields = {
     name: { type: "text" },
     tags: { type: "tag" },
@@ -118,10 +120,8 @@ it("the typed methods write documents and find them", async () => {
 
 it("an import copies documents with their expiry, and the index of the target finds them", async () => {
   const other = await startCluster({ durability: "memory", redis: {} });
-  const [source, target] = [
-    await RespClient.connect(other.redisPort(0)),
-    await RespClient.connect(cluster.redisPort(0)),
-  ];
+  const source = await RespClient.connect(other.redisPort(0));
+  const target = await RespClient.connect(cluster.redisPort(0));
   await source.run("JSON.SET", "imported:1", "$", '{"n":9007199254740993,"t":"word"}');
   await source.run("EXPIRE", "imported:1", "3600");
   await target.run(..."FT.CREATE imported ON JSON PREFIX 1 imported: SCHEMA $.t AS t TEXT".split(" "));

@@ -79,7 +79,8 @@ interface Entry {
 
 function entryOf(reply: JsonReply): Entry {
   const [first, second] = tuple(reply, 2);
-  const [id, fields] = [text(first!), list(anything)(second!) as FeedChange["args"]];
+  const id = text(first!);
+  const fields = list(anything)(second!) as FeedChange["args"];
   const [command, key, ...args] = fields.slice(0, -2).filter((_, at) => at % 2 === 1);
   const isChange = fields[0] === "command" && fields[2] === "key" && fields.at(-2) === "last";
   const change = isChange ? { id, command: String(command), key: key!, args } : undefined;

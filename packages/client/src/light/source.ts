@@ -35,7 +35,8 @@ type Request = <Result>(method: string, ...params: readonly unknown[]) => Promis
 export function sourceOf(client: LightClient, urls: readonly string[], options: SourceOptions = {}): LightSource {
   /** Asks one replica after the other, until `count` replicas have supplied a valid proof. Returns the first result. */
   const from = async <Result>(count: number, ask: (request: Request) => Promise<Result>): Promise<Result> => {
-    const [results, problems]: [Result[], string[]] = [[], []];
+    const results: Result[] = [];
+    const problems: string[] = [];
     for (const url of urls) {
       if (results.length === count) break;
       try {

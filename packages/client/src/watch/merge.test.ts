@@ -17,7 +17,7 @@ const change = (revision: number, event = "set"): Change => ({
  */
 function eventsOf(history: readonly Change[], end: number, steps: readonly number[]): ChangeStreamEvent[] {
   const events: ChangeStreamEvent[] = [];
-  for (let [at, turn] = [1, 0]; at < end; turn++) {
+  for (let at = 1, turn = 0; at < end; turn++) {
     const next = Math.min(end, at + (steps[turn % steps.length] ?? 1));
     const changes = history.filter(({ revision }) => revision >= at && revision < next);
     events.push(changes.length === 0 ? { kind: "progress", next } : { kind: "changes", changes, next });

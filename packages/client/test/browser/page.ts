@@ -56,7 +56,8 @@ async function runTransactions() {
       do: [cmd.decr("stock"), cmd.rpush("orders", "Ada")],
       else: [cmd.get("stock")],
     });
-  const [first, second] = [await order(), await order()];
+  const first = await order();
+  const second = await order();
   const add = () => client.update(["sum"], async (view) => [cmd.set("sum", Number((await view.get("sum")) ?? 0) + 1)]);
   await Promise.all(Array.from({ length: 5 }, add));
   const result = { first, second, orders: await client.lrange("orders", 0, -1), sum: await client.get("sum") };
@@ -112,7 +113,8 @@ async function writeDuringCrash() {
 export type UnansweredWrite = Awaited<ReturnType<typeof writeDuring>>;
 async function writeDuring(fault: string) {
   const key = `during ${fault}`;
-  const [client, patient] = [connect(urls, { timeoutMs: 1_000, attemptMs: 500 }), connect(urls)];
+  const client = connect(urls, { timeoutMs: 1_000, attemptMs: 500 });
+  const patient = connect(urls);
   // Also opens the client's session.
   await client.incr(key);
   await callTest(fault);
@@ -133,7 +135,8 @@ async function writeDuring(fault: string) {
 }
 
 async function passLock() {
-  const [one, two] = [connect(urls), connect(urls)];
+  const one = connect(urls);
+  const two = connect(urls);
   const first = await one.lock("server", { leaseMs: 8_000, marginMs: 500, autoExtend: false });
   const waiting = two.lock("server");
   const isWritten = await first.fenced.set("room", "first");

@@ -44,7 +44,8 @@ export class ReplyParser {
     const head = end < 0 ? undefined : this.#line(end - this.#at);
     if (head === undefined) return undefined;
     const line = new TextDecoder().decode(head);
-    const [type, rest] = [line[0], line.slice(1)];
+    const type = line[0];
+    const rest = line.slice(1);
     const number = Number(rest);
     switch (type) {
       case "+":

@@ -31,7 +31,9 @@ export function KeyTree({ prefix, reload, ...props }: TreeProps & { readonly pre
 
 /** A status line that shows whether the tree lists all keys or only a sample, and whether it is still updated when keys change. */
 function Coverage({ list, reload }: { readonly list: KeyList; reload(): void }) {
-  const [isComplete, isLoading, frozenAt] = [list.isComplete.value, list.isLoading.value, list.frozenAt.value];
+  const isComplete = list.isComplete.value;
+  const isLoading = list.isLoading.value;
+  const frozenAt = list.frozenAt.value;
   const { length } = list.ids.value;
   const found = count(length);
   const all = length === 1 ? t("1 key", "1 个键") : t(`All ${found} keys, sorted`, `全部 ${found} 个键，已排序`);
@@ -127,7 +129,8 @@ function FolderItem({ offset, ...props }: BranchProps & { readonly offset: numbe
 
 function Facts({ id, list }: { readonly id: string; readonly list: KeyList }) {
   const facts = list.facts.value.get(id);
-  const [now, expiresAt] = [useSignal(Date.now()), facts?.expiresAt];
+  const now = useSignal(Date.now());
+  const expiresAt = facts?.expiresAt;
   useEffect(() => {
     if (expiresAt === undefined) return;
     now.value = Date.now();

@@ -57,7 +57,8 @@ function drawMessage(
   now: number,
 ): void {
   const { arrivesAt, from, hasCommands, sentAt, to } = message;
-  const [start, end] = [centers[from]!, centers[to]!];
+  const start = centers[from]!;
+  const end = centers[to]!;
   const done = (now - sentAt) / (arrivesAt - sentAt);
   const length = Math.hypot(end.x - start.x, end.y - start.y) || 1;
   // Messages in opposite directions use parallel paths.

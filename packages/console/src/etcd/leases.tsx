@@ -9,12 +9,14 @@ import { type Lease, REFRESH_MS, readLease, readLeases } from "./reads.ts";
 const SHOWN_KEYS = 200;
 
 function printTime({ secondsGranted, secondsLeft }: Lease): string {
-  const [left, granted] = [duration(1000 * secondsLeft), duration(1000 * secondsGranted)];
+  const left = duration(1000 * secondsLeft);
+  const granted = duration(1000 * secondsGranted);
   return secondsLeft < 0 ? t("ended", "已结束") : t(`${left} of ${granted} left`, `剩余 ${left}，共 ${granted}`);
 }
 
 export function Leases() {
-  const [from, chosen] = [parameter("from"), parameter("lease")];
+  const from = parameter("from");
+  const chosen = parameter("lease");
   const { value, problem } = useRefreshed(from, () => readLeases(from), REFRESH_MS);
   return (
     <div class={`browser ${chosen === "" ? "" : "is-open"}`}>

@@ -15,7 +15,8 @@ function printRange({ end, key }: Watch): string {
   const first = bytesOf({ base64: key });
   const from = printKey(first);
   if (end === null) return first.length === 0 || from === "\\x00" ? "*" : `${from} …`;
-  const [to, endOfPrefix] = [printKey(bytesOf({ base64: end })), endOf(first)];
+  const to = printKey(bytesOf({ base64: end }));
+  const endOfPrefix = endOf(first);
   if (to === `${from}\\x00`) return from;
   return endOfPrefix !== undefined && to === printKey(endOfPrefix) ? `${from}*` : `${from} … ${to}`;
 }

@@ -527,7 +527,8 @@ function lastBackup(): string {
     .flatMap(({ figures, name }) => (figures?.backupTime === undefined ? [] : { name, time: figures.backupTime }))
     .sort((one, other) => other.time - one.time);
   if (newest === undefined) return t("No member reports a scheduled backup.", "没有成员报告定时备份。");
-  const [time, age] = [new Date(newest.time).toLocaleString("en-GB"), duration(Math.max(0, Date.now() - newest.time))];
+  const time = new Date(newest.time).toLocaleString("en-GB");
+  const age = duration(Math.max(0, Date.now() - newest.time));
   return t(
     `Last scheduled backup: ${time}, ${age} ago, by ${newest.name}.`,
     `最近一次定时备份：${time}（${age} 前），由 ${newest.name} 完成。`,

@@ -11,7 +11,8 @@ export const stakeInChinese = (count: number, isWeighted: boolean): string =>
 
 export function inChinese({ amount = 0, kind, members = [], wait }: Diagnostic, status: StatusReport): Texts {
   const { appliedIndex, epoch, level, quorum, replica, storage, undecidedRound } = status;
-  const [self, names] = [replica.name, members.join("、")];
+  const self = replica.name;
+  const names = members.join("、");
   const { atLeast, atMost, isWeighted } = stakeWords(status.members);
   const stake = (count: number) => stakeInChinese(count, isWeighted);
   const spare = atMost(quorum.reachable - quorum.needed);

@@ -72,7 +72,8 @@ function describe(event: ClusterEvent, replica: string): readonly [colour: strin
     case "level":
       return ["soft", t(`The feature level rose to ${event.level}.`, `功能级别升至 ${event.level}。`)];
     case "epoch": {
-      const [added, removed] = [event.added.join(", "), event.removed.join(", ")];
+      const added = event.added.join(", ");
+      const removed = event.removed.join(", ");
       const sentences = [
         t(`Epoch ${event.epoch} began.`, `纪元 ${event.epoch} 开始。`),
         added && t(` ${added} joined.`, `${added} 已加入。`),

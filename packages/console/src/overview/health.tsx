@@ -45,7 +45,9 @@ function headline({ members, mode, quorum, ready, replica }: StatusReport, down:
 
 function toleranceText(left: number, { cluster, members, quorum }: StatusReport): string {
   const { atLeast, atMost, isWeighted, print } = stakeWords(members);
-  const [reached, needed, faulty] = [atMost(quorum.reachable), atLeast(quorum.needed), atMost(cluster.fault.byzantine)];
+  const reached = atMost(quorum.reachable);
+  const needed = atLeast(quorum.needed);
+  const faulty = atMost(cluster.fault.byzantine);
   if (left < 0)
     return t(
       `This replica reaches ${print(reached)}; a quorum needs ${needed}. Nothing that was acknowledged is lost.`,

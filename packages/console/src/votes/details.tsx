@@ -119,7 +119,8 @@ interface BallotFormProps {
  * panel, except those that are identified by a public key and so must sign their ballots.
  */
 function BallotForm({ vote, voters: { user, ballots }, cast }: BallotFormProps) {
-  const [chosen, text] = [useSignal(""), useSignal("")];
+  const chosen = useSignal("");
+  const text = useSignal("");
   const missing = ballots.filter(({ value }) => value === null).map(({ voter }) => voter);
   const own = missing.filter((voter) => (user === null ? !isKey(voter) : voter === user));
   const voter = own.includes(chosen.value) ? chosen.value : own[0];

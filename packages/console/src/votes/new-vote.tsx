@@ -21,7 +21,8 @@ async function open(form: HTMLFormElement): Promise<string> {
     const words = commands.flatMap((each) => (each.length === 0 ? [] : [each.length, ...each]));
     return words.length === 0 ? [] : [keyword, ...words];
   };
-  const [panel, voters] = [field("panel"), field("voters").match(/[^\s,]+/g)];
+  const panel = field("panel");
+  const voters = field("voters").match(/[^\s,]+/g);
   const terms = [
     ...[field("subject"), Math.round(HOUR_MS * Number(field("hours")))],
     ...(field("threshold") === "" ? [] : ["THRESHOLD", field("threshold")]),
@@ -44,7 +45,9 @@ interface NewVoteProps {
 
 export function NewVote({ onCancel, onOpened }: NewVoteProps) {
   const { refresh, value: panels = [] } = useRefreshed("panels", loadPanels);
-  const [panel, problem, isBusy] = [useSignal(""), useSignal(""), useSignal(false)];
+  const panel = useSignal("");
+  const problem = useSignal("");
+  const isBusy = useSignal(false);
   const submit = async (form: HTMLFormElement): Promise<void> => {
     isBusy.value = true;
     await open(form).then(onOpened, (error: Error) => (problem.value = error.message));

@@ -71,7 +71,8 @@ it.skipIf(chromium === undefined)(
 
     // A read of the page that overlaps the creation of the first user would get the status 503.
     await page.goto("about:blank");
-    const [root, web] = ["a".repeat(32), "b".repeat(32)];
+    const root = "a".repeat(32);
+    const web = "b".repeat(32);
     await run(`USER.SET root TOKEN ${root} +@all`);
     await run(`AUTH ${root}`);
     await run(`USER.SET web TOKEN ${web} +@etcd resetkeys ~/registry/web/*`);

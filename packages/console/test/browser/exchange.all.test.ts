@@ -28,7 +28,8 @@ it.runIf(WITH_LARGE_PROGRAMS && chromium !== undefined)(
       viewport: { width: 1160, height: 760 },
       deviceScaleFactor: 1.5,
     });
-    const [{ page }, wallet] = [open, new Wallet(7)];
+    const { page } = open;
+    const wallet = new Wallet(7);
     await page.exposeFunction(
       "askWallet",
       ({ method, params = [] }: { method: string; params?: { to: string; data: string }[] }) => {

@@ -23,10 +23,8 @@ it.skipIf(chromium === undefined)(
     await open.row("0").waitFor();
     await page.getByRole("navigation").getByRole("link", { name: "Ledger" }).waitFor();
     const reason = `0x08c379a0${word(32).slice(2)}${word(8).slice(2)}${Buffer.from("sold out").toString("hex").padEnd(64, "0")}`;
-    const [paid, failed] = [
-      alice.sign({ to: COUNTER, value: 10n ** 17n, data: word(7) }),
-      alice.sign({ to: RELAY, data: word(RELAY) + word(REVERTER).slice(2) + reason.slice(2) }),
-    ];
+    const paid = alice.sign({ to: COUNTER, value: 10n ** 17n, data: word(7) });
+    const failed = alice.sign({ to: RELAY, data: word(RELAY) + word(REVERTER).slice(2) + reason.slice(2) });
     for (const { raw } of [paid, failed]) await rpc(url, "eth_sendRawTransaction", raw);
     await open.row("1").getByRole("link", { name: "1", exact: true }).click();
     await page.getByRole("link", { name: paid.hash.slice(0, 10) }).click();

@@ -143,7 +143,9 @@ export function decodeCommandWith<Word>(bytes: Uint8Array, wordOf: WordDecoder<W
 }
 
 function readNumbering(reader: Reader, isOrdered: boolean): Numbering {
-  const [id, sequence, acknowledgedUpTo] = [readName(reader), reader.varint(), reader.varint()];
+  const id = readName(reader);
+  const sequence = reader.varint();
+  const acknowledgedUpTo = reader.varint();
   if (!isOrdered) return { id, sequence, acknowledgedUpTo };
   return { id, sequence, acknowledgedUpTo, order: { generation: reader.varint(), after: reader.varint() } };
 }

@@ -16,7 +16,7 @@ export type MemberDelay = (from: number, to: number) => number;
 export function whenReached(stakes: readonly number[], stake: number, timeOf: (member: number) => number): number {
   const times = stakes.map((_, member) => timeOf(member));
   // For the usual few members, repeated scans are several times as quick as a sort.
-  for (let [sum, reached] = [0, Number.NEGATIVE_INFINITY]; ; ) {
+  for (let sum = 0, reached = Number.NEGATIVE_INFINITY; ; ) {
     let next = Number.POSITIVE_INFINITY;
     for (const time of times) if (time > reached && time < next) next = time;
     for (let member = 0; member < times.length; member++) if (times[member] === next) sum += stakes[member]!;
@@ -56,14 +56,17 @@ export class BusyRounds {
   /** Returns the mean time from the arrival of a command at this member until the member has committed it. */
   meanLatency(member: number): number {
     const count = roundsFor(this.#delays.length);
-    let [passedAt, total, length] = [0, 0, 0];
+    let passedAt = 0;
+    let total = 0;
+    let length = 0;
     let next = FIRST_ROUND;
     for (let round = FIRST_ROUND - Math.min(REACH, count); next < FIRST_ROUND + count; round++) {
       for (const owner of this.#orderOf(round)) {
         passedAt = Math.max(passedAt, this.#decidedAt(round, owner, member, REACH));
         for (; next < FIRST_ROUND + count && this.#orders(round, owner, next, member); next++) {
           // The block has the commands that arrived since the member's previous block.
-          const [from, to] = [this.#madeAt(next - 1, member), this.#madeAt(next, member)];
+          const from = this.#madeAt(next - 1, member);
+          const to = this.#madeAt(next, member);
           total += (to - from) * (passedAt - (from + to) / 2);
           length += to - from;
         }

@@ -52,7 +52,8 @@ export function membersAfter(members: readonly EpochMember[], change: Change): r
 
 /** Whether a change of the committee lowers the number of members that may stop, or that may be Byzantine, in the worst case. */
 export function lowersTolerance(before: Composition, after: Composition): boolean {
-  const [was, is] = [toleranceOf(before), toleranceOf(after)];
+  const was = toleranceOf(before);
+  const is = toleranceOf(after);
   return is.stopped.any < was.stopped.any || is.byzantine.any < was.byzantine.any;
 }
 

@@ -69,7 +69,8 @@ export function chooseWindow(committee: TimedCommittee, delay: MemberDelay): Rou
   const fitting = Math.min(WINDOW_MAX, Math.ceil(longest / ROUND_MS) + SPARE_ROUNDS);
   const totalWith = (window: Round): Millis =>
     expectedLatency({ ...committee, window }, delay).reduce((sum, { loaded }) => sum + loaded, 0);
-  const [without, withWindow] = [totalWith(1), totalWith(fitting)];
+  const without = totalWith(1);
+  const withWindow = totalWith(fitting);
   if (present === 1) return withWindow < CHANGE_BELOW * without ? fitting : 1;
   if (without < CHANGE_BELOW * withWindow) return 1;
   // A window that is too large only makes the pause after a crash longer.

@@ -102,7 +102,8 @@ describe("the model of all sets of members", () => {
   });
 
   it("finds no violation in changed thresholds that satisfy all invariants, and finds some in others", () => {
-    let [valid, invalid] = [0, 0];
+    let valid = 0;
+    let invalid = 0;
     const changeArb = fc.tuple(fc.constantFrom("quorum", "readQuorum", "skip", "link"), fc.constantFrom(-2, -1, 1, 2));
     fc.assert(
       fc.property(committeeArb, changeArb, ({ amounts, stakes }, [name, by]) => {

@@ -80,7 +80,8 @@ export class Joining {
     const round = this.#round;
     // A member cannot join while its older proposal lacks signatures.
     if (dag.top !== round || (own.proposed?.round ?? round) < round) return since;
-    let [stake, isExpected] = [0, false];
+    let stake = 0;
+    let isExpected = false;
     for (let member = 0; member < dag.members; member++) {
       const head = dag.headRound(member);
       if (Math.max(head, member === self ? own.round : signedRound(member)) >= round)

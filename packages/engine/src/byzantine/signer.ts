@@ -282,7 +282,8 @@ export class Signer {
    */
   found(bytes: Uint8Array, position: number): void {
     const reader = new Reader(bytes.subarray(1));
-    const [author, round] = [reader.byte(), reader.round()];
+    const author = reader.byte();
+    const round = reader.round();
     const signed = { author, round, digest: reader.take(reader.remaining), position, isDurable: true };
     if (signed.round >= this.#signed[signed.author]!.round) this.#signed[signed.author] = signed;
   }

@@ -107,7 +107,8 @@ export function decodeSignatures(
     return earlier[(place > 0 ? place : earlier.push(reader.take(DIGEST_BYTES))) - 1]!;
   };
   for (let last = -1; reader.remaining > 0; ) {
-    const [member, count] = [reader.byte(), reader.byte()];
+    const member = reader.byte();
+    const count = reader.byte();
     if (count > form.blocksMax) return undefined;
     const digests = concatBytes(Array.from({ length: count }, readDigest));
     const signed = { digests, signature: reader.take(SIGNATURE_BYTES) };

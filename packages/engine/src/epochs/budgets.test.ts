@@ -19,7 +19,9 @@ const NEWEST = 1e7;
  */
 function follow({ hostile = HOSTILE, byzantine = 0, honestIndex = NEWEST, isForgetful = false }) {
   const seen = { workMs: 0, longestTurnMs: 0, longestWaitMs: 0, honestOffers: 0, asked: 0 };
-  let [now, offeredAt, index] = [0, 0, honestIndex];
+  let now = 0;
+  let offeredAt = 0;
+  let index = honestIndex;
   const history = {
     index: NEWEST,
     lastOfClaim: (first: number, until: number) => Math.min(until, first + COMMITS_OF_CLAIM - 1),

@@ -322,7 +322,9 @@ export class Follower<T extends Ticket> {
       this.#turnEndsAt = now + TURN_MS;
     }
     this.#lapAt ??= now;
-    const [id, source, { index }] = [++this.#lastId, this.#source, this];
+    const id = ++this.#lastId;
+    const source = this.#source;
+    const { index } = this;
     const times = { askedAt: now, heardAt: now, dueAt: now + TURN_MS };
     this.#transfer = { id, source, index, bytes: 0, received: 0, confirmed: 0, offered: undefined, ...times };
     this.#ports.send(source, {

@@ -516,7 +516,8 @@ function readFrame(reader: Reader): Frame | undefined {
       return { kind, topic: topic(), first: number(), last: number(), signature: signature() };
     case SKIP_STATUS: {
       const report = (): PromiseReport => {
-        const [promise, isAsking] = [readPromise(reader), reader.flag()];
+        const promise = readPromise(reader);
+        const isAsking = reader.flag();
         return { promise, isAsking, signature: reader.take(promise.proposal === undefined ? 0 : SIGNATURE_BYTES) };
       };
       return { kind, epoch: number(), applied: number(), reports: Array.from({ length: reader.count(3, 1) }, report) };

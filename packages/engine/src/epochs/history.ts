@@ -318,14 +318,15 @@ export function decodeCommits<T extends Ticket>(
   const hashes: Uint8Array[] = [];
   for (let at = claim.first; at <= claim.last && reader.failure === undefined; at++) {
     const start = reader.offset;
-    const [epoch, index, time, count] = [
-      reader.varint(),
-      reader.varint(),
-      reader.varint(),
-      reader.count(bytes.length, 6),
-    ];
-    const [digest, stateDigest, endsEpoch] = [reader.sizedHex(64), reader.sizedHex(64) || undefined, reader.flag()];
-    const [hasCounterDecided, skips] = [reader.flag(), readSkips(reader)];
+    const epoch = reader.varint();
+    const index = reader.varint();
+    const time = reader.varint();
+    const count = reader.count(bytes.length, 6);
+    const digest = reader.sizedHex(64);
+    const stateDigest = reader.sizedHex(64) || undefined;
+    const endsEpoch = reader.flag();
+    const hasCounterDecided = reader.flag();
+    const skips = readSkips(reader);
     const blocks = Array.from({ length: count }, () => ({
       author: reader.varint(),
       round: reader.varint(),

@@ -63,7 +63,8 @@ export class Relay {
    */
   after(index: CommitIndex, until: CommitIndex): readonly Batch[] {
     const offered: Batch[] = [];
-    let [next, bytes] = [index + 1, 0];
+    let next = index + 1;
+    let bytes = 0;
     for (let at = this.#batches.findLastIndex(({ claim }) => claim.first <= next); next <= until; at++) {
       const batch = this.#batches[at];
       if (batch === undefined || bytes >= OFFER_BYTES_MAX || offered.length > LATER_CLAIMS_MAX) break;

@@ -57,7 +57,8 @@ export interface SkipDecision extends Proposal {
   readonly signatures: Signatures;
 }
 
-const [PROMISE, DECISION] = [1, 2];
+const PROMISE = 1;
+const DECISION = 2;
 
 /** Returns the bytes that a member signs to propose skips. `cluster` is the hash of the genesis in hex. */
 export function skipStatement(cluster: string, epoch: number, index: CommitIndex, proposal: Proposal): Uint8Array {

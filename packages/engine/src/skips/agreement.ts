@@ -141,7 +141,8 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
   }
 
   get maySign(): boolean {
-    const [mark, index] = [this.#ports.host?.mark, this.#ports.history.index + 1];
+    const mark = this.#ports.host?.mark;
+    const index = this.#ports.history.index + 1;
     if (!this.isHeld) return mark?.isUnreleased(index) === true && !mark.mayHaveDecided(index);
     return this.#records.promises.get(index)!.isSure;
   }
@@ -383,7 +384,8 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
    * has failed again while it replayed its log, and the members may then be deciding on the highest one.
    */
   get #pending(): readonly SkipPromise[] {
-    const [records, { history }] = [this.#records, this.#ports];
+    const records = this.#records;
+    const { history } = this.#ports;
     if (records.promises.size === 0) return [];
     return [...records.promises.values()]
       .filter(({ index }) => index > history.index && records.isHeld(index))
@@ -468,7 +470,8 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
 
   /** Returns the promises of the members, including this one, that exclude this work. */
   #promisesFor(work: Work): ReadonlyMap<MemberNumber, SkipPromise> {
-    const [{ self }, own] = [this.#ports.epochs, this.#records.promises.get(work.index)];
+    const { self } = this.#ports.epochs;
+    const own = this.#records.promises.get(work.index);
     const promises = new Map(this.#reportsFor(work).map(({ member, promise }) => [member, promise]));
     return self !== undefined && own !== undefined && excludes(own, work) ? promises.set(self.number, own) : promises;
   }
@@ -524,7 +527,8 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
   #promise(promise: Omit<SkipPromise, "hasCounterDecided" | "proposal">, isDurable: boolean): void {
     // A loss of power destroys the mark, but not the promise.
     const hasCounterDecided = this.#ports.host!.mark.mayHaveDecided(promise.index);
-    const [records, whole] = [this.#records, { ...promise, hasCounterDecided, proposal: undefined }];
+    const records = this.#records;
+    const whole = { ...promise, hasCounterDecided, proposal: undefined };
     if (isDurable) records.addPromise(whole);
     else records.promises.set(promise.index, whole);
     const place = promise.place === COUNTERS ? "counters" : promise.place;
@@ -599,7 +603,8 @@ export class SkipAgreement<T extends Ticket> implements Agreement {
     const statement = this.#statement(index, proposal);
     const signatures = new Map<MemberNumber, Uint8Array>();
     for (const [member, { reports }] of this.#statuses) {
-      const [report, { verified }] = [reports.find(isSigning), this.#exchangeWith(member)];
+      const report = reports.find(isSigning);
+      const { verified } = this.#exchangeWith(member);
       if (report === undefined) continue;
       const { publicKey } = epoch.members.find(({ number }) => number === member)!;
       if (!verified.has(report)) verified.set(report, keys.verify(publicKey, statement, report.signature));

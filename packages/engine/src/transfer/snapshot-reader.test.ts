@@ -20,7 +20,8 @@ it("chunks of any size make up the snapshot, and a new reader finds each of them
         while (rest.length > 0) yield concatBytes(rest.splice(0, perPiece));
       }
       const open = () => new SnapshotReader({ piecesFrom, close: () => undefined });
-      const [reader, chunks] = [open(), [] as Uint8Array[]];
+      const reader = open();
+      const chunks = [] as Uint8Array[];
       for (let place: Place | undefined = FIRST_PLACE; place !== undefined; place = reader.place) {
         chunks.push(reader.read(place, size));
         expect(String(open().read(place, size))).toBe(String(chunks.at(-1)));

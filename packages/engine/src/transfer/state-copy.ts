@@ -316,7 +316,8 @@ export class StateCopy {
    * to fetch. Returns false if writing has failed.
    */
   #work(now: Millis): boolean {
-    const [open, listed] = [this.#open, this.#listed];
+    const open = this.#open;
+    const listed = this.#listed;
     for (;;) {
       const [first] = open;
       if (first?.bytes !== undefined) {

@@ -64,7 +64,8 @@ it("a receiver that reads a kilobyte in a second keeps its snapshot", () => {
 });
 
 it("a source keeps its first and its newest states until the choice, and then only the chosen one", () => {
-  const [state, open] = [{ index: 0 }, new Set<number>()];
+  const state = { index: 0 };
+  const open = new Set<number>();
   const source = sourceOf(
     (index) => open.delete(index),
     (_, frame) => frame.kind === TARGET && open.add(frame.claim.last),
@@ -96,8 +97,11 @@ it("tiny reads and reports of progress extend a lease to an hour at most", () =>
  * kept the lease.
  */
 function besideHostile(count: number, requestOf: (second: number) => StateRequest) {
-  const [honest, size] = [9, 128 * 1024];
-  let [leasedAt, isKept, second] = [Number.POSITIVE_INFINITY, true, 0];
+  const honest = 9;
+  const size = 128 * 1024;
+  let leasedAt = Number.POSITIVE_INFINITY;
+  let isKept = true;
+  let second = 0;
   const source = sourceOf(
     () => undefined,
     (to, { kind }) => {

@@ -5,7 +5,9 @@ import { encodePoint } from "../epochs/history.ts";
 import { CHOICE, RELEASE, TARGET, TARGET_REQUEST } from "../frame-kinds.ts";
 import { type SearchPorts, TargetSearch } from "./target-search.ts";
 
-const [A, B, C] = [0, 1, 2];
+const A = 0;
+const B = 1;
+const C = 2;
 const NEED = { indexMin: 1, needsPoint: true };
 const POINT = {
   round: 1,

@@ -84,7 +84,8 @@ it("commits begin in order and never during a wait, and the applier knows where 
 });
 
 describe("a member with thousands of commits to apply", () => {
-  const [COMMITS, COMMIT_BYTES] = [4000, 3000];
+  const COMMITS = 4000;
+  const COMMIT_BYTES = 3000;
 
   /** Returns an applier for which each commit takes a millisecond. */
   function openBehind(missedBytesMax: number) {

@@ -116,7 +116,8 @@ describe("the block log", () => {
   });
 
   it("keeps the round of the last own block in the checkpoint of a snapshot, which empties the DAG", () => {
-    const [cluster, ahead] = [new ScriptedCluster({ rules: SHORT_LOG }), new ScriptedCluster({ rules: SHORT_LOG })];
+    const cluster = new ScriptedCluster({ rules: SHORT_LOG });
+    const ahead = new ScriptedCluster({ rules: SHORT_LOG });
     cluster.sendRounds(1, 3, TICK);
     ahead.sendRounds(1, 30, TICK);
     const { round } = cluster.runtime.status();

@@ -157,7 +157,8 @@ describe("a member", () => {
 
   it("makes no block after a snapshot until it has the blocks for which its last block has voted", () => {
     const cluster = new ScriptedCluster({ stakes: [1, 1, 1, 1, 1], tuning });
-    const [point, parents] = [cluster.runtime.statePoint!, [1, 2, 3]];
+    const point = cluster.runtime.statePoint!;
+    const parents = [1, 2, 3];
     const sendRounds = (last: number): void => {
       for (let round = 1; round <= last; round++)
         for (const author of parents)

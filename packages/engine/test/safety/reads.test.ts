@@ -36,7 +36,8 @@ describe("a read", () => {
 
   it("does not use the answers to a barrier that began before it", () => {
     const cluster = new ScriptedCluster();
-    const [first, second] = [beginRead(cluster), beginRead(cluster)];
+    const first = beginRead(cluster);
+    const second = beginRead(cluster);
     first.answer(1, 0);
     expect([first.index, second.index]).toEqual([0, undefined]);
     first.answer(2, 0);

@@ -96,7 +96,8 @@ describe("a member", () => {
 
   it("sends a signature only after its record is durable, even if the author asks again", () => {
     const cluster = afterFirstRound();
-    const [first, second] = [cluster.proposal(1, 2), cluster.proposal(2, 2)];
+    const first = cluster.proposal(1, 2);
+    const second = cluster.proposal(2, 2);
     cluster.holdsSyncs = true;
     expect([cluster.signs(1, first), cluster.signs(1, first), cluster.signs(2, second)]).toEqual([false, false, false]);
     // This sync began before the second record was appended.
@@ -131,7 +132,8 @@ describe("a member", () => {
   it("accepts no certificate whose signatures it has checked for another block", () => {
     const cluster = new ScriptedCluster({ byzantine: true });
     cluster.holdsSyncs = true;
-    const [signed, forged] = [cluster.proposal(1, 1), cluster.proposal(2, 1)];
+    const signed = cluster.proposal(1, 1);
+    const forged = cluster.proposal(2, 1);
     cluster.send(1, signed);
     for (const member of cluster.others) cluster.send(member, cluster.signature(member, signed));
     const moved = (member: number) => ({

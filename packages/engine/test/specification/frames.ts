@@ -6,7 +6,9 @@ import * as kinds from "../../src/frame-kinds.ts";
 import * as messages from "../../src/messages.ts";
 
 const signature = new Uint8Array(64).fill(7);
-const [bytes, digest, rounds] = [Uint8Array.of(1, 2, 3), "00ff", [3, 0, 70_000]];
+const bytes = Uint8Array.of(1, 2, 3);
+const digest = "00ff";
+const rounds = [3, 0, 70_000];
 const ref = { round: 300, author: 2 };
 const point = {
   ...{ ...ref, index: 200, time: 2 ** 40, digestHigh: -1, digestLow: 1 },

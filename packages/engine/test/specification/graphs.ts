@@ -41,7 +41,8 @@ export function makeGraph(seed: number, isByzantine: boolean, rounds: number, wi
   const rng = createRng(seed);
   const signers = new Signers(rng, isByzantine, window);
   const { committee, epochs, genesis } = signers;
-  const [slotDrop, slotRegain] = [1 + rng.integer(3), 1 + rng.integer(4)];
+  const slotDrop = 1 + rng.integer(3);
+  const slotRegain = 1 + rng.integer(4);
   const rules = rulesOfEpoch({ ...DEFAULT_RULES, ...genesis.limits, slotDrop, slotRegain }, committee);
   const options = { rounds, weakDepth: rules.weakDepth };
   const specs =
@@ -65,7 +66,8 @@ export function makeGraph(seed: number, isByzantine: boolean, rounds: number, wi
 const named = (cases: Cases) => Object.entries(cases).map(([reason, bytes]) => ({ reason, bytes: toHex(bytes) }));
 
 function close(specs: BlockSpec[], { stakes }: Committee): BlockSpec[] {
-  const [top, all] = [specs.at(-1)!.round, [...stakes.keys()]];
+  const top = specs.at(-1)!.round;
+  const all = [...stakes.keys()];
   for (let round = top + 1; round <= top + CLOSING_ROUNDS; round++) {
     const strongParents = specs.filter((spec) => spec.round === round - 1).map(({ author }) => author);
     for (const author of all) {
@@ -174,7 +176,8 @@ class BlockWriter {
   }: BlockSpec): Uint8Array {
     const rng = this.#rng;
     const { epoch, fault, members } = this.#committee;
-    const [strongParents, sameRoundVotes] = [makeMask(members.length), makeMask(members.length)];
+    const strongParents = makeMask(members.length);
+    const sameRoundVotes = makeMask(members.length);
     for (const other of spec.strongParents) addMember(strongParents, other);
     for (const other of [author, ...spec.sameRoundVotes]) addMember(sameRoundVotes, other);
     const count = author >= members.length ? 1 + rng.integer(2) : restarted ? 0 : rng.integer(3);
@@ -204,7 +207,8 @@ class BlockWriter {
    * blocks, so each signature here also covers a random choice of recent blocks.
    */
   #certificate(content: Uint8Array, authors: readonly number[]): Uint8Array {
-    const [rng, signers] = [this.#rng, this.#signers];
+    const rng = this.#rng;
+    const signers = this.#signers;
     const recent = [...this.#digests.values()].slice(-2);
     const signatures = authors.map((author) => {
       const digests = concatBytes(rng.shuffle([signers.hash(content), ...recent.filter(() => rng.chance(0.3))]));

@@ -33,7 +33,8 @@ export const blake2: Precompile = {
     const view = viewOf(input);
     const halves = (start: number, length: number): Int32Array =>
       Int32Array.from({ length }, (_, at) => view.getInt32(start + 4 * at, true));
-    const [hash, message] = [halves(4, 16), halves(68, 32)];
+    const hash = halves(4, 16);
+    const message = halves(68, 32);
     const state = Int32Array.from([
       ...hash,
       ...IV.flatMap((word) => [Number(word & 0xffffffffn), Number(word >> 32n)]),

@@ -60,7 +60,8 @@ class Group<T> {
   }
 
   add(input: Uint8Array): Uint8Array | undefined {
-    const [left, right] = [this.read(input, 0), this.read(input, this.bytes)];
+    const left = this.read(input, 0);
+    const right = this.read(input, this.bytes);
     return left && right && this.write(left.add(right));
   }
 
@@ -79,7 +80,8 @@ class Group<T> {
 function checkPairing(curve: BlsCurvePair, first: Group<bigint>, second: Group<Fp2>, input: Uint8Array) {
   const pairs = [];
   for (let at = 0; at < input.length; at += first.bytes + second.bytes) {
-    const [g1, g2] = [first.readInSubgroup(input, at), second.readInSubgroup(input, at + first.bytes)];
+    const g1 = first.readInSubgroup(input, at);
+    const g2 = second.readInSubgroup(input, at + first.bytes);
     if (g1 === undefined || g2 === undefined) return undefined;
     if (!g1.is0() && !g2.is0()) pairs.push({ g1, g2 });
   }

@@ -32,7 +32,8 @@ const p256verify: Precompile = {
   steps: () => 8000,
   run(input) {
     if (input.length !== 160) return NO_BYTES;
-    const [hash, signature] = [input.subarray(0, 32), input.subarray(32, 96)];
+    const hash = input.subarray(0, 32);
+    const signature = input.subarray(32, 96);
     const key = concatBytes(Uint8Array.of(4), input.subarray(96));
     const isValid = unlessRefused(() => p256.verify(signature, hash, key, { prehash: false, lowS: false }));
     return isValid === true ? fromBigInt(1n) : NO_BYTES;

@@ -105,7 +105,8 @@ export async function benchExecution(): Promise<readonly object[]> {
   const chain = new Chain();
   const rows = [];
   for (const [name, call] of Object.entries(setUp(chain))) {
-    let [own, other] = [Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY];
+    let own = Number.POSITIVE_INFINITY;
+    let other = Number.POSITIVE_INFINITY;
     for (let round = 0; round < ROUNDS; round++) {
       const oracle = await Oracle.open(chain.state);
       const raws = Array.from({ length: name.startsWith("swap") ? 500 : 5000 }, (_, at) =>

@@ -53,7 +53,8 @@ async function compare(world: RandomWorld, oracle: Oracle, sent: Sent, label: st
 it("random transactions give the gas, logs and writes of EthereumJS", { timeout: 2 * HOURS }, async () => {
   const unusedOpcodes = new Set(OPCODES.map(({ code }) => code));
   const unusedPrecompiles = new Set(Object.keys(PRECOMPILE_INPUTS).map(BigInt));
-  let [compared, succeeded] = [0, 0];
+  let compared = 0;
+  let succeeded = 0;
   for (let index = 0; compared < TRANSACTIONS; index++) {
     const world = new RandomWorld(new Chance(`${SEED}/${index}`));
     const oracle = await Oracle.open(world.state);

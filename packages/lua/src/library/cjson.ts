@@ -136,7 +136,8 @@ function encode(runtime: Runtime, settings: Settings, value: LuaValue, result: T
 
 /** Returns the length of a table that is encoded as a JSON array, or 0 for any other table. */
 function arrayLength(runtime: Runtime, { sparse }: Settings, table: LuaTable): number {
-  let [largest, count] = [0, 0];
+  let largest = 0;
+  let count = 0;
   for (let entry = table.next(undefined, runtime.step); entry; entry = table.next(entry[0], runtime.step)) {
     runtime.step();
     const [key] = entry;

@@ -28,7 +28,8 @@ function powerOfTwo(exponent: number): number {
 /** Splits x so that x = mantissa · 2^exponent, where the magnitude of the mantissa is from 0.5 to 1. */
 export function split(x: number): readonly [mantissa: number, exponent: number] {
   if (x === 0 || !Number.isFinite(x)) return [x, 0];
-  let [mantissa, exponent] = [Math.abs(x), 0];
+  let mantissa = Math.abs(x);
+  let exponent = 0;
   for (const step of [512, 256, 128, 64, 32, 16, 8, 4, 2, 1]) {
     const factor = powerOfTwo(step);
     for (; mantissa >= factor; exponent += step) mantissa /= factor;
@@ -91,7 +92,8 @@ export function circle(x: number): readonly [sine: number, cosine: number] {
   const quarter = Math.round(x / (Math.PI / 2));
   const rest = x - quarter * HALF_PI_HIGH - quarter * HALF_PI_LOW;
   const square = rest * rest;
-  let [sine, cosine] = [0, 0];
+  let sine = 0;
+  let cosine = 0;
   for (let term = 20; term > 0; term -= 2) {
     sine = (-square / (term * (term + 1))) * (1 + sine);
     cosine = (-square / (term * (term - 1))) * (1 + cosine);
@@ -112,7 +114,8 @@ function atan(x: number): number {
   if (x < 0) return -atan(-x);
   if (x > 1) return Math.PI / 2 - atan(1 / x);
   // Halve the angle until its tangent is small, so that the series converges quickly.
-  let [value, factor] = [x, 1];
+  let value = x;
+  let factor = 1;
   for (; value > 0.1; factor *= 2) value /= 1 + Math.sqrt(1 + value * value);
   const square = value * value;
   let sum = 0;

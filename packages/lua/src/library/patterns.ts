@@ -151,7 +151,8 @@ export class Matcher {
   }
 
   #balanced(at: number, p: number): number {
-    const [open, close] = [this.#pattern.charCodeAt(p), this.#pattern.charCodeAt(p + 1)];
+    const open = this.#pattern.charCodeAt(p);
+    const close = this.#pattern.charCodeAt(p + 1);
     if (p + 1 >= this.#pattern.length) throw this.#runtime.error("unbalanced pattern");
     if (at >= this.source.length || this.source.charCodeAt(at) !== open) return -1;
     for (let depth = 1, end = at + 1; end < this.source.length; end++) {

@@ -21,7 +21,8 @@ const SPECIALS = /[\^$*+?.([%-]/;
 
 export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => string): LuaTable {
   const found = (args: Arguments, isFind: boolean) => {
-    const [source, pattern] = [args.string(1), args.string(2)];
+    const source = args.string(1);
+    const pattern = args.string(2);
     const from = Math.min(Math.max(position(args.integer(3, 1), source.length) - 1, 0), source.length);
     if (isFind && (isTrue(args.values[3]) || !SPECIALS.test(runtime.scanned(pattern)))) {
       // In the worst case, the search compares most of the pattern at each place.
@@ -41,7 +42,8 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
     return undefined;
   };
   const gmatch: LibraryFunction = (args) => {
-    const [source, pattern] = [args.string(1), args.string(2)];
+    const source = args.string(1);
+    const pattern = args.string(2);
     runtime.allocate(ITERATOR_BYTES);
     let next = 0;
     return bind(runtime, "gmatch", () => {
@@ -90,7 +92,8 @@ export function createString(runtime: Runtime, toDisplay: (value: LuaValue) => s
     lower: (args) => runtime.string(replaceEach(runtime, args.string(1), /[A-Z]+/g, (text) => text.toLowerCase())),
     match: (args) => found(args, false),
     rep(args) {
-      const [text, count] = [args.string(1), args.integer(2)];
+      const text = args.string(1);
+      const count = args.integer(2);
       runtime.allocate(text.length * Math.max(count, 0));
       allocate(REPEAT_BYTES_PER_BIT * (32 - Math.clz32(count)));
       return text.repeat(Math.max(count, 0));
@@ -129,7 +132,8 @@ function position(at: number, length: number): number {
 }
 
 function substitute(runtime: Runtime, args: Arguments): [string, number] {
-  const [source, pattern] = [args.string(1), args.string(2)];
+  const source = args.string(1);
+  const pattern = args.string(2);
   const replacement = args.values[2];
   const limit = args.integer(4, source.length + 1);
   const text = runtime.toText(replacement);

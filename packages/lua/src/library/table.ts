@@ -10,7 +10,8 @@ export function createTable(runtime: Runtime): LuaTable {
     concat(args) {
       const table = args.table(1);
       const separator = args.string(2, "");
-      const [first, last] = [args.integer(3, 1), args.integer(4, table.length)];
+      const first = args.integer(3, 1);
+      const last = args.integer(4, table.length);
       const result = new TextBuilder();
       for (let at = first; at <= last; at++) {
         const text = runtime.toText(table.get(at));
@@ -24,7 +25,8 @@ export function createTable(runtime: Runtime): LuaTable {
       return result.finish();
     },
     foreach(args) {
-      const [table, visitor] = [args.table(1), args.function(2)];
+      const table = args.table(1);
+      const visitor = args.function(2);
       for (let entry = runtime.next(table, undefined); entry; entry = runtime.next(table, entry[0])) {
         const result = one(runtime.callback(visitor, entry));
         if (result !== undefined) return result;
@@ -32,7 +34,8 @@ export function createTable(runtime: Runtime): LuaTable {
       return [];
     },
     foreachi(args) {
-      const [table, visitor] = [args.table(1), args.function(2)];
+      const table = args.table(1);
+      const visitor = args.function(2);
       for (let at = 1; at <= table.length; at++) {
         const result = one(runtime.callback(visitor, [at, table.get(at)]));
         if (result !== undefined) return result;

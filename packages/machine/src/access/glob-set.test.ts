@@ -8,7 +8,8 @@ const textsOf = (parts: readonly string[], most: number): string[] =>
 
 it("a set of patterns matches as each of them does alone, wherever its bits lie", () => {
   const patterns = textsOf(["a", "\xff", "*", "?", "[^a]", "[a-b", "\\"], 4);
-  const [set, globs] = [new GlobSet(patterns), patterns.map((pattern) => globOf(pattern))];
+  const set = new GlobSet(patterns);
+  const globs = patterns.map((pattern) => globOf(pattern));
   for (const name of textsOf(["a", "\xff", "*", "\\"], 4)) {
     const matching: number[] = [];
     set.some(name, (index) => matching.push(index) < 0);

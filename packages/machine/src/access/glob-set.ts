@@ -12,7 +12,10 @@ import { symbolsOf } from "../base/glob.ts";
  * positions that match each byte value. `ANY` marks the positions that match every byte, `STARS` those after a `*`, and `STARTS`
  * the first position of each pattern. `ROWS` is the number of rows.
  */
-const [ANY, STARS, STARTS, ROWS] = [256, 257, 258, 259];
+const ANY = 256;
+const STARS = 257;
+const STARTS = 258;
+const ROWS = 259;
 
 export class GlobSet {
   readonly #words: number;
@@ -48,13 +51,16 @@ export class GlobSet {
    * considered.
    */
   some(name: ByteString, counts: (index: number) => boolean): boolean {
-    const [table, words] = [this.#table, this.#words];
-    const [any, stars] = [ANY * words, STARS * words];
+    const table = this.#table;
+    const words = this.#words;
+    const any = ANY * words;
+    const stars = STARS * words;
     const state: number[] = [];
     for (let word = 0; word < words; word++) state.push(table[STARTS * words + word]!);
     for (let at = 0; at < name.length; at++) {
       const row = name.charCodeAt(at) * words;
-      let [carry, alive] = [0, 0];
+      let carry = 0;
+      let alive = 0;
       for (let word = 0; word < words; word++) {
         const before = state[word]!;
         const passed = before & (table[row + word]! | table[any + word]!);

@@ -134,10 +134,12 @@ export class Guard {
   #unpack(record: ByteString): Trust {
     const { first, id } = this.#parts.members.cluster;
     const from = new Unpacker(record);
-    const [cluster, keys] = [from.sized(), from.list()];
+    const cluster = from.sized();
+    const keys = from.list();
     const bindings: Binding[] = [];
     while (!from.done) {
-      const [name, stored] = [from.sized(), from.varint()];
+      const name = from.sized();
+      const stored = from.varint();
       const seat = cluster === id ? stored : first.members.find((member) => member.name === name)?.number;
       if (seat !== undefined) bindings.push({ name, seat });
     }

@@ -31,7 +31,8 @@ export const packOwner = ({ name, id, isProven }: Owner): ByteString =>
   sized(utf8(userNameOf(name))) + varint(2 * id + Number(isProven));
 
 export function unpackOwner(from: Unpacker): Owner {
-  const [name, number] = [principalOf(textOf(from.sized()) ?? ""), from.varint()];
+  const name = principalOf(textOf(from.sized()) ?? "");
+  const number = from.varint();
   return { name, id: Math.floor(number / 2), isProven: number % 2 === 1 };
 }
 

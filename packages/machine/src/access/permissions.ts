@@ -125,7 +125,8 @@ export class Permissions {
 }
 
 function nameOf(command: KnownCommand, words: Arguments): string {
-  const [name, subcommand] = [command.name.toLowerCase(), subcommandOf(command, words)];
+  const name = command.name.toLowerCase();
+  const subcommand = subcommandOf(command, words);
   return command.rules?.alias ?? (subcommand === "" ? name : `${name}|${subcommand}`);
 }
 
@@ -195,7 +196,8 @@ class Patterns {
   readonly #set: GlobSet | undefined;
 
   constructor(patterns: readonly KeyPattern[]) {
-    const [plain, globs]: [Pattern[], Pattern[]] = [[], []];
+    const plain: Pattern[] = [];
+    const globs: Pattern[] = [];
     for (const { pattern, reads, writes } of patterns) {
       if (isGlob(pattern)) globs.push({ pattern, reads, writes, isOpenEnded: symbolsOf(pattern).at(-1) === "star" });
       else if (pattern.endsWith("*")) plain.push({ pattern: pattern.slice(0, -1), reads, writes, isOpenEnded: true });

@@ -104,7 +104,8 @@ function withKeys(rules: readonly ByteString[], added: KeyPattern, shown: ByteSt
   if (rules.includes(ALL_KEYS_RULE)) throw accessErrors.ruleAfterAllKeys(shown);
   const at = rules.findIndex((rule) => keyPatternOf(rule)!.pattern === pattern);
   const before = at < 0 ? added : keyPatternOf(rules[at]!)!;
-  const [reads, writes] = [added.reads || before.reads, added.writes || before.writes];
+  const reads = added.reads || before.reads;
+  const writes = added.writes || before.writes;
   const rule = `${reads && writes ? "" : reads ? "%R" : "%W"}~${pattern}`;
   return at < 0 ? [...rules, rule] : rules.with(at, rule);
 }

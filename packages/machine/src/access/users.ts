@@ -232,9 +232,11 @@ function unpackUser(name: ByteString, record: ByteString): StoredUser {
   // Only `changedAt` needs the first number.
   from.varint();
   const enabled = from.varint() === 1;
-  const [passwords, tokens] = [from.list(), from.list()];
+  const passwords = from.list();
+  const tokens = from.list();
   const user = { name, enabled, passwords, tokens, stepsMax: from.varint(), id: from.varint() };
-  const [nopass, tenant] = [from.varint() === 1, from.varint()];
+  const nopass = from.varint() === 1;
+  const tenant = from.varint();
   const selectors = [];
   while (!from.done) selectors.push(selectorOf(from.list()));
   return { ...user, nopass, tenant, selectors };

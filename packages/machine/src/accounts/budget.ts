@@ -703,7 +703,8 @@ export class Budget implements Meter {
    * work is postponed to a later commit.
    */
   runPassive<T>(rank: number, most: Cost | undefined, run: () => T): T | undefined {
-    const [outer, { isWhole }] = [this.#meter, this.#unit];
+    const outer = this.#meter;
+    const { isWhole } = this.#unit;
     const passive = (this.#unit.passive ??= { steps: 0, extraSteps: 0, extraBytes: 0, byRank: [] });
     const steps = Math.min(most?.steps ?? AMPLE, isWhole ? AMPLE : outer.steps);
     const bytes = Math.min(most?.bytes ?? AMPLE, isWhole ? AMPLE : outer.bytes);
@@ -722,7 +723,8 @@ export class Budget implements Meter {
     } finally {
       this.#meter = outer;
       const readSteps = Math.floor((bytes - meter.readBytes) / READ_BYTES_PER_STEP);
-      const [usedSteps, usedBytes] = [this.#endTally(meter) + readSteps, bytes - Math.max(0, meter.bytes)];
+      const usedSteps = this.#endTally(meter) + readSteps;
+      const usedBytes = bytes - Math.max(0, meter.bytes);
       const before = this.usedByCapture(rank);
       passive.byRank[rank] = { steps: before.steps + usedSteps, bytes: before.bytes + usedBytes };
       passive.steps += usedSteps;
@@ -746,7 +748,9 @@ export class Budget implements Meter {
     const unit = this.#unit;
     const { counts, grownBytes, passiveSteps, recordBytes, stepsUsed } = this;
     const command = this.#outermostCommand!;
-    const [kept, keptCommitBudget, { inner }] = [{ ...unit }, { ...unit.commitBudget }, command];
+    const kept = { ...unit };
+    const keptCommitBudget = { ...unit.commitBudget };
+    const { inner } = command;
     unit.loaded &&= new Map(unit.loaded);
     unit.passive &&= { ...unit.passive, byRank: [...unit.passive.byRank] };
     unit.commitBudget.records = new Map(unit.commitBudget.records);

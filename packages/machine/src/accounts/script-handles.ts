@@ -27,7 +27,8 @@ const isDigit = (code: number): boolean => code >= 48 && code <= 57;
  * more. Words in comments and strings count as tokens too, so that no lexer is needed.
  */
 function measure(source: ByteString): number {
-  let [tokens, isInWord] = [0, false];
+  let tokens = 0;
+  let isInWord = false;
   for (let at = 0; at < source.length; at++) {
     const code = source.charCodeAt(at);
     const isOfWord = isLetter(code) || isDigit(code);

@@ -210,6 +210,9 @@ const numberIn = (record: ByteString | undefined): number => (record === undefin
 
 function unpack(database: number, record: ByteString): Tenant {
   const from = new Unpacker(record);
-  const [keys, bytes, connections, steps] = [from.varint(), from.varint(), from.varint(), from.varint()];
+  const keys = from.varint();
+  const bytes = from.varint();
+  const connections = from.varint();
+  const steps = from.varint();
   return { database, keys, bytes, connections, steps, changedAt: from.varint(), name: from.rest() };
 }

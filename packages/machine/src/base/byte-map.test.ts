@@ -18,7 +18,8 @@ it("ByteMap has the entries of a Map, in the same order", () => {
     Array.from(entries, ([key, value]) => [KEYS.indexOf(key), value]);
   fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
-      const [map, model] = [new ByteMap<number>(), new Map<string, number>()];
+      const map = new ByteMap<number>();
+      const model = new Map<string, number>();
       for (const [at, [action, number]] of steps.entries()) {
         const key = KEYS[number]!;
         expect([map.has(key), map.get(key), map.size]).toEqual([model.has(key), model.get(key), model.size]);

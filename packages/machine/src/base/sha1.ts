@@ -7,7 +7,11 @@ const words = new Int32Array(80);
 
 export function sha1(text: ByteString): string {
   const blocks = Math.ceil((text.length + 9) / BLOCK_BYTES);
-  let [a, b, c, d, e] = [0x67452301, 0xefcdab89 | 0, 0x98badcfe | 0, 0x10325476, 0xc3d2e1f0 | 0];
+  let a = 0x67452301;
+  let b = 0xefcdab89 | 0;
+  let c = 0x98badcfe | 0;
+  let d = 0x10325476;
+  let e = 0xc3d2e1f0 | 0;
   for (let block = 0; block < blocks; block++) {
     for (let word = 0; word < 16; word++) words[word] = readWord(text, block * BLOCK_BYTES + 4 * word);
     if (block === blocks - 1) {

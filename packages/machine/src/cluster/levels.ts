@@ -121,7 +121,9 @@ export class Levels {
     const record = this.#batch.peek(LEVELS_KEY);
     if (record === undefined) return { ...this.#first, counterDecidedAt: 0, reports: new Map() };
     const from = new Unpacker(record);
-    const [level, counts, counterDecidedAt] = [from.varint(), from.sized() || this.#first.counts, from.varint()];
+    const level = from.varint();
+    const counts = from.sized() || this.#first.counts;
+    const counterDecidedAt = from.varint();
     const readReport = () =>
       [from.varint(), { level: from.varint(), count: from.varint(), counts: from.sized() }] as const;
     const reports = new Map(Array.from({ length: from.varint() }, readReport));

@@ -155,7 +155,8 @@ export class Members {
    * commit. Returns whether the commit has removed a member's key from the committee.
    */
   seal(): boolean {
-    const [before, after] = [this.#sealed, this.roster];
+    const before = this.#sealed;
+    const after = this.roster;
     this.#sealed = after;
     this.isByzantine = after.fault.byzantine > 0;
     return after.epoch !== before.epoch && removesKey(before, after);
@@ -280,7 +281,8 @@ function unpackRoster(record: ByteString): Roster {
     dead: list(() => reader.varint()),
   });
   const readLearner = (): Learner => {
-    const [member, replaces] = [readMember(reader), reader.varint() - 1];
+    const member = readMember(reader);
+    const replaces = reader.varint() - 1;
     return {
       ...member,
       replaces: replaces < 0 ? undefined : replaces,

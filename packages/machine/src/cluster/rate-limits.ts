@@ -226,7 +226,9 @@ export class RateLimits {
     const { batch } = this.#parts;
     checkBytes(id, "the id of a script");
     const from = new Unpacker(batch.peek(PAID_SCRIPTS_KEY) ?? "\0\0");
-    const [count, total, ids] = [from.varint() + 1, from.varint() + bytes, from.rest()];
+    const count = from.varint() + 1;
+    const total = from.varint() + bytes;
+    const ids = from.rest();
     if (ids.includes(id)) return;
     const fits = count <= COMPILED_MAX && total <= COMPILED_BYTES_MAX;
     batch.set(PAID_SCRIPTS_KEY, fits ? `${varint(count)}${varint(total)}${ids} ${id}` : varint(1) + varint(bytes) + id);

@@ -95,7 +95,8 @@ export class FieldExpiries {
    * number of fields in the hash.
    */
   save(fields: number): ExpiriesState {
-    const [first, last] = [this.at(0), this.size === fields ? this.at(fields - 1) : 0];
+    const first = this.at(0);
+    const last = this.size === fields ? this.at(fields - 1) : 0;
     // A module can see the order of the properties, so it must be that of a decoded header.
     return { tree: this.#tree.save(), first, last };
   }

@@ -56,13 +56,15 @@ export class Flusher {
 
   /** The approximate size that the changes in memory will have in the store. */
   get bytes(): number {
-    const [batch, headers] = [this.#batch, this.#headers];
+    const batch = this.#batch;
+    const headers = this.#headers;
     return batch.bytes + headers.changedBytes + RECORD_BYTES * (batch.size + headers.changes);
   }
 
   /** Whether so many changes are in memory that they should be flushed to the store now. */
   get isFull(): boolean {
-    const [batch, headers] = [this.#batch, this.#headers];
+    const batch = this.#batch;
+    const headers = this.#headers;
     return (
       batch.size + headers.changes > RECORDS_MAX ||
       batch.bytes + headers.changedBytes > CHANGED_BYTES_MAX ||

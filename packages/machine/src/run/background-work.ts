@@ -176,7 +176,8 @@ export function* deliverChangeRecords(context: KernelContext): Steps {
 /** Returns the end of the change records that a module gets together with the one at `from`, and the memory that they need. */
 function nextDelivery(changeRecords: readonly ChangeRecord[], from: number): { to: number; bytes: number } {
   const end = Math.min(changeRecords.length, from + CHANGE_RECORDS_PER_STEP);
-  let [to, bytes] = [from, 0];
+  let to = from;
+  let bytes = 0;
   for (; to < end; to++) {
     const { total, wordCount } = changeRecords[to]!;
     const size = total - (to === 0 ? 0 : changeRecords[to - 1]!.total);
@@ -243,7 +244,8 @@ export class EvictionSource {
   #source(excess: () => number, onRemoved?: (bytes: number) => void): Source {
     const context = this.#context;
     const { meta } = context;
-    let [expiries, expirySteps] = [[] as Source[], FIRST_EXPIRY_STEPS / 2];
+    let expiries = [] as Source[];
+    let expirySteps = FIRST_EXPIRY_STEPS / 2;
     let mayHaveExpiries = true;
     const nextExpiry = (): Source | undefined => {
       while (expiries.length > 0 && !expiries.at(-1)!.hasWork()) expiries.pop();
@@ -261,7 +263,8 @@ export class EvictionSource {
       since: context.time,
       hasWork: () => excess() > 0 && (nextExpiry() !== undefined || (this.#eviction.mayTry && !this.#isSuspended)),
       run: (stepsMax) => {
-        const [bytes, expiry] = [dataBytes(meta), expiries.at(-1)];
+        const bytes = dataBytes(meta);
+        const expiry = expiries.at(-1);
         const evict = (): void => this.#eviction.removeSome(bytes - excess(), stepsMax);
         if (expiry !== undefined) expiry.run(Math.min(stepsMax, expirySteps));
         else run(context, SUBJECTS.eviction, { kind: "eviction", run: evict });

@@ -66,7 +66,8 @@ export function loggedWork(
   bytes: number,
   { author, start, aheadMs }: Pick<Origin, "author" | "start" | "aheadMs">,
 ): Work {
-  const [user, { words }] = [principalOf(command.user), command];
+  const user = principalOf(command.user);
+  const { words } = command;
   const origin: Origin = { user, authority: USER_AUTHORITY, via: "client", author, start, now: start, aheadMs };
   return commandWork(context, words, origin, "share", { command, bytes, isSignedByUser: false });
 }

@@ -34,7 +34,8 @@ export const releases: BuiltInDeadline = {
   run(context, { id }) {
     const { databases, garbage, tenants } = context;
     const from = new Unpacker(id);
-    const [tenant, user] = [from.varint(), from.varint()];
+    const tenant = from.varint();
+    const user = from.varint();
     // A module without tenants gives its deadlines to the cluster, whichever tenant the user has.
     const deadline =
       user === NO_USER ? firstOf(context, tenant) : (firstOf(context, tenant, user) ?? firstOf(context, 0, user));

@@ -83,7 +83,8 @@ export class Schedule {
 
   /** Removes as many bytes as the commit has added beyond `maxmemory`. This work waits for no turn, and causes no gap. */
   *makeRoom(): Steps {
-    const [context, source] = [this.#context, this.#eviction.forAddedData];
+    const context = this.#context;
+    const source = this.#eviction.forAddedData;
     if (source.hasWork()) {
       const account = new StepAccount(context);
       account.add(ROOM_STEPS + context.config.backgroundStepsPerStep * context.budget.usedSteps);

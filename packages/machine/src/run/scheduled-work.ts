@@ -61,7 +61,8 @@ function isFull({ derivedIndexes, keys, meta, tenants }: KernelContext): boolean
 function attempt(context: KernelContext, run: () => void): Attempt {
   const { budget, meta, stepLimits, tenants } = context;
   const { stepsUsed, usedReadBytes } = budget;
-  const [tenant, usage] = [tenants.at(meta.database), tenants.usageOf(meta.database)];
+  const tenant = tenants.at(meta.database);
+  const usage = tenants.usageOf(meta.database);
   const outcome = context.runTask({
     kind: "index",
     budgetClass: "whole",

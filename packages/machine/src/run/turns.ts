@@ -71,7 +71,8 @@ export class Turns {
     for (let place = places.pop(); place !== undefined; place = places.pop()) {
       const { source } = place;
       if (!source.hasWork()) continue;
-      const [grant, measured] = [account.grantFor(source), measure(budget)];
+      const grant = account.grantFor(source);
+      const measured = measure(budget);
       const hasRun = (grant > 0 || source.isUrgent === true) && source.run(grant);
       if (hasRun && grant > 0) {
         const steps = UNIT_STEPS + measured();
@@ -95,7 +96,8 @@ const nextLast = (one: Place, other: Place): number =>
   compareByteStrings(other.source.name, one.source.name);
 
 function positionOf(places: readonly Place[], place: Place): number {
-  let [low, high] = [0, places.length];
+  let low = 0;
+  let high = places.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (nextLast(places[middle]!, place) < 0) low = middle + 1;

@@ -205,6 +205,8 @@ export function readDigests(record: ByteString | undefined, [first]: Digesters):
   if (record === undefined)
     return { index: 0, running: first.digest(""), content: first.content().value(), digester: 0, cursor: undefined };
   const from = new Unpacker(record);
-  const [index, running, content] = [from.varint(), from.sized(), from.sized()];
+  const index = from.varint();
+  const running = from.sized();
+  const content = from.sized();
   return { index, running, content, digester: from.varint() === 0 ? 0 : 1, cursor: from.sized() || undefined };
 }

@@ -31,7 +31,8 @@ export class HiddenRanges {
     const ends = this.#ends ?? byteTree<ByteString>();
     // A query may overflow the stack here, and the replica survives that. It must not keep a half-changed tree.
     this.#ends = undefined;
-    const [first, last] = [ends.getPairOrNextLower(from), ends.getPairOrNextLower(to)];
+    const first = ends.getPairOrNextLower(from);
+    const last = ends.getPairOrNextLower(to);
     const start = first !== undefined && first[1] >= from ? first[0] : from;
     ends.deleteRange(start, to, true);
     ends.set(start, last !== undefined && last[1] > to ? last[1] : to);
@@ -43,7 +44,8 @@ export class HiddenRanges {
     const ends = this.#ends;
     const span = ends?.getPairOrNextLower(key);
     if (ends === undefined || span === undefined || span[1] <= key) return;
-    const [[from, to], after] = [span, `${key}\0`];
+    const [from, to] = span;
+    const after = `${key}\0`;
     if (from === key) ends.delete(from);
     else ends.set(from, key);
     if (after < to) ends.set(after, to);

@@ -114,7 +114,8 @@ export class RangeReader {
   /** Fills `found` with the records of the store between two positions that the batch does not hide. */
   #readStored(found: Found, direction: Direction, start: ByteString, end: ByteString): void {
     const { precedes, reverse } = direction;
-    let [skippedFrom, skipped] = [start, 0];
+    let skippedFrom = start;
+    let skipped = 0;
     const endSkipping = (position: ByteString): void => {
       if (skipped >= SKIPPED_MIN) this.hidden.add(direction.order(skippedFrom, position));
       skipped = 0;
@@ -130,7 +131,8 @@ export class RangeReader {
       const [from, to] = direction.order(position, stop);
       const limit = found.left + (this.#wastedBytes > 0 ? 0 : skipped);
       const range = { from, to: to === END ? undefined : to, reverse, limit, bytesMax: found.bytesLeft };
-      const [page, { left }] = [this.#store.range(range), found];
+      const page = this.#store.range(range);
+      const { left } = found;
       for (const entry of page) {
         if (found.isFull) this.#waste(entry);
         else if (this.#isHidden(entry[0])) {

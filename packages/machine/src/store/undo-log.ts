@@ -87,7 +87,8 @@ export class UndoLog<Key, Value> {
     this.#floor = outer;
     if (this.#keys.length <= SHORT_LENGTH) return;
     const from = Math.max(length, SHORT_LENGTH);
-    const [keys, values] = [this.#keys.slice(from), this.#values.slice(from)];
+    const keys = this.#keys.slice(from);
+    const values = this.#values.slice(from);
     while (this.#keys.length > from) this.#pop();
     for (const [at, key] of keys.entries()) this.#push(key, values[at]!);
   }

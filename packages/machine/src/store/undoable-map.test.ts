@@ -8,7 +8,8 @@ it("has the entries of a Map after any sets and deletions", () => {
   const step = fc.record({ isSet: fc.boolean(), from: fc.nat(3000), count: fc.nat(2000) });
   fc.assert(
     fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
-      const [map, model] = [new UndoableMap<number, number>(), new Map<number, number>()];
+      const map = new UndoableMap<number, number>();
+      const model = new Map<number, number>();
       for (const { count, from, isSet } of steps)
         for (let key = from; key < from + count; key++)
           for (const each of [map, model]) isSet ? each.set(key, from) : each.delete(key);

@@ -101,8 +101,11 @@ class Model {
 
   /** Submits a command. With `repeats`, its client submits another one from inside the answer. */
   submit(originAt: number, repeats: boolean): void {
-    const [origin, request, number] = [this.#origins[originAt]!, { reply: undefined }, this.commands.length];
-    const [held, waiting] = [this.#countOf("held"), this.#countOf("held", "returned")];
+    const origin = this.#origins[originAt]!;
+    const request = { reply: undefined };
+    const number = this.commands.length;
+    const held = this.#countOf("held");
+    const waiting = this.#countOf("held", "returned");
     const command: Command = { number, origin, submittedAt: this.#now, request, state: "held", notAfter: 0 };
     this.commands.push(command);
     let isSubmitting = true;

@@ -65,7 +65,8 @@ class Reference {
       weight === terms.threshold;
     const needed = Array.from({ length: total }, (_, at) => at + 1).find(reaches);
     if (needed === undefined || (terms.rule === "median" && needed <= 2 * terms.tolerated)) return "ERR";
-    const [id, deadline] = [this.votes.length + 1, this.time + terms.durationMs];
+    const id = this.votes.length + 1;
+    const deadline = this.time + terms.durationMs;
     this.votes.push({ ...terms, id, weights: this.weights, needed, deadline, ballots: new Map(), state: "open" });
     return String(id);
   }
@@ -141,7 +142,8 @@ function openWords(id: number, { rule, tolerated, threshold, durationMs, keepMs,
 it("votes reply, end and run their commands as the reference does, and leave no record", () => {
   const endings = new Set<string>();
   const property = fc.property(panel, fc.array(step, { minLength: 30, maxLength: 80 }), (weights, steps) => {
-    const [driver, reference] = [new VoteDriver(), new Reference()];
+    const driver = new VoteDriver();
+    const reference = new Reference();
     const run = (...words: (string | number)[]): unknown => plain(driver.run(...words.map(String)));
     const read = (...words: string[]): unknown => plain(driver.query(words) as Reply);
     for (const next of [{ kind: "panel", weights } as const, ...steps]) {

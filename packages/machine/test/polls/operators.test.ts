@@ -4,7 +4,8 @@ import { clusterOf } from "@quorate/test-kit/driver";
 import { expect, it } from "vitest";
 import { Key, withUsers } from "./fixtures.ts";
 
-const [operator, successor] = [new Key(1), new Key(2)] as const;
+const operator = new Key(1);
+const successor = new Key(2);
 const cluster = { ...clusterOf(5, 1), operators: { keys: [operator.voter.slice(4)], threshold: 1 } };
 const OPEN = `VOTE.OPEN ${OPERATORS_PANEL} s 60000`;
 const REMOVE = "THEN 2 MEMBER.REMOVE r5";
@@ -43,7 +44,8 @@ it("an administrator does not end a vote of the operators by dropping its opener
 
 it("only the opener, administrators and operators see the hashes in a vote of the operators", () => {
   const driver = withUsers({ cluster: { ...clusterOf(5), operators: cluster.operators } });
-  const [password, token] = ["scrypt$15$8$1$bWFyaw$bWFyaw", "7".repeat(64)];
+  const password = "scrypt$15$8$1$bWFyaw$bWFyaw";
+  const token = "7".repeat(64);
   const changes = `6 USER.SET cy hash ${password} TOKENHASH ${token} 3 USER.RULES cy #${token}`;
   expect(driver.as("ann", `${OPEN} THEN ${changes}`)).toBe("(integer) 1");
   const hashesFor = (user: string): number => driver.as(user, "VOTE.GET 1").match(/bWFyaw"|7{64}/g)?.length ?? 0;

@@ -9,7 +9,8 @@ import { fastDigester } from "../../src/store/digester.ts";
 import { MemoryStore } from "../../src/store/memory-store.ts";
 import { Key, VoteDriver } from "./fixtures.ts";
 
-const [ann, bob] = [new Key(1), new Key(2)] as const;
+const ann = new Key(1);
+const bob = new Key(2);
 const PANEL = `PANEL.SET p VOTERS ${ann.voter} ${bob.voter}`;
 const OPEN = "VOTE.OPEN p ship 1000 THRESHOLD 2 THEN 2 INCR a ELSE 2 INCR b";
 const MISMATCH = "NOPERM the signature does not match";
@@ -23,7 +24,8 @@ function after(lines: readonly string[], cluster = "aa"): VoteDriver {
 describe("the ballot of a key", () => {
   it("counts once, however often a member repeats it", () => {
     const driver = after([PANEL, OPEN]);
-    const [first, second] = [ann.ballot(driver, 1, "yes"), bob.ballot(driver, 1, "yes")];
+    const first = ann.ballot(driver, 1, "yes");
+    const second = bob.ballot(driver, 1, "yes");
     const states = [first, first, second, second, first].map((line) => driver.cli(line));
     expect(states).toEqual(["open", "open", "approved", "approved", "approved"]);
     expect(driver.cli("GET a")).toBe('"1"');

@@ -24,9 +24,11 @@ import { withS3Options } from "./base/s3.ts";
 import { columns, counted } from "./base/text.ts";
 import { keysOf, withKeyOptions } from "./encryption.ts";
 
-const [SECONDS_MAX, LINES_MAX] = [31 * 86_400, 100_000];
+const SECONDS_MAX = 31 * 86_400;
+const LINES_MAX = 100_000;
 /** The number of keys of one command, and the bytes of one key, that are printed. The filter sees all keys. */
-const [SHOWN_KEYS, SHOWN_KEY_BYTES] = [3, 100];
+const SHOWN_KEYS = 3;
+const SHOWN_KEY_BYTES = 100;
 
 export function addArchive(program: Command, context: Context): void {
   const archive = program
@@ -111,7 +113,8 @@ function printRanges({ bare, ranges }: Catalog, json: boolean | undefined, conte
 }
 
 function filterOf(wanted: { command?: string; key?: string; user?: string }): (command: DescribedCommand) => boolean {
-  const [name, pattern] = [wanted.command?.toUpperCase(), wanted.key && utf8(wanted.key)];
+  const name = wanted.command?.toUpperCase();
+  const pattern = wanted.key && utf8(wanted.key);
   if (pattern !== undefined && pattern.length > PATTERN_BYTES_MAX)
     throw new UsageError(`--key takes a pattern of at most ${PATTERN_BYTES_MAX} bytes`);
   const fits = pattern === undefined ? undefined : globOf(pattern);
@@ -142,15 +145,18 @@ async function findCommands(
     .sort((left, right) => left.files[0]!.index - right.files[0]!.index);
   const middle = around ?? { kind: "commit", index: Math.max(...readable.map(({ files }) => files.at(-1)!.index)) };
   const time = await timeOf(middle, readable, keys);
-  const [from, to] = [time - withinMs, time + withinMs];
+  const from = time - withinMs;
+  const to = time + withinMs;
   const near = readable.flatMap((chain) => filesBetween(chain, from, to).map((run) => ({ chain, ...run })));
   if (Number.isNaN(time) || near.length === 0)
     throw new ArchiveError(
       "not-found",
       `${where} has no archive near that point; quorate archive ranges lists the times`,
     );
-  let [before, after] = [[] as DescribedCommand[], [] as DescribedCommand[]];
-  let [count, last] = [0, 0];
+  let before = [] as DescribedCommand[];
+  let after = [] as DescribedCommand[];
+  let count = 0;
+  let last = 0;
   // Several members can have archived the same commits.
   for (const { chain, end, first: start } of near) {
     const files = chain.files.slice(0, end);

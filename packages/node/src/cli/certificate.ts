@@ -72,7 +72,8 @@ async function issue(
   context: Context,
 ): Promise<void> {
   const authority = await readAuthority(options.authority);
-  const [cert, key] = [join(options.out, `${name}.crt`), join(options.out, `${name}.key`)];
+  const cert = join(options.out, `${name}.crt`);
+  const key = join(options.out, `${name}.key`);
   const found = [cert, key].find(existsSync);
   if (found !== undefined) throw new UsageError(`${found} exists; name another folder with --out`);
   const { issueCertificate } = await import("@quorate/replica/open");

@@ -43,7 +43,8 @@ Examples:
     );
   const verb = (name: string, description: string) => ledger.command(name).description(description);
   const run = async (options: { readonly json?: true }, act: (actions: LedgerActions) => Promise<Result> | Result) => {
-    const [{ LedgerActions }, bar] = [await import("./ledger/actions.ts"), new ProgressBar(context)];
+    const { LedgerActions } = await import("./ledger/actions.ts");
+    const bar = new ProgressBar(context);
     let result: Result;
     try {
       result = await act(new LedgerActions(context, bar.show));

@@ -161,7 +161,9 @@ function printCluster(files: LocalClusterFiles, text: ClusterText): string {
   const { crash, byzantine } = fault;
   const first = members[0]!;
   const last = members.at(-1)!;
-  const [http, redis, lastRedis] = [first.servers["http"]!, first.servers["redis"]!, last.servers["redis"]!];
+  const http = first.servers["http"]!;
+  const redis = first.servers["redis"]!;
+  const lastRedis = last.servers["redis"]!;
   const url = `http://${printAddress(http)}`;
   const target = http.port === 8_001 ? "" : ` --url ${url}`;
   const etcdctl = ({ servers }: LocalMember): string => `etcdctl --endpoints ${printAddress(servers["etcd"]!)}`;

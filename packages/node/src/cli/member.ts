@@ -187,7 +187,7 @@ async function change(wanted: MemberChange, options: Options, context: Context):
  */
 async function showProgress(remote: Remote, { epoch, invitation }: MemberChanged, context: Context): Promise<void> {
   const { expiresAt, name } = invitation!;
-  for (let [shown, before] = ["", epoch]; ; await sleep(PROGRESS_MS)) {
+  for (let shown = "", before = epoch; ; await sleep(PROGRESS_MS)) {
     const report = bodyOf<MembersReport>(await remote.get("/v1/members"));
     const joining = report.joining.find((replica) => replica.name === name);
     if (joining !== undefined) {

@@ -28,7 +28,8 @@ export function addProxy(program: Command, context: Context): void {
     .option("--metrics <host:port>", "serve /metrics for Prometheus and /readyz here", hostAndPort)
     .addHelpText("after", HELP)
     .action(async (urls, { listen, metrics }) => {
-      const [addresses, where] = [urls.map(readUrl), parseAddress(listen)!];
+      const addresses = urls.map(readUrl);
+      const where = parseAddress(listen)!;
       const tls = urls[0]!.startsWith("rediss:");
       if (urls.some((url) => url.startsWith("rediss:") !== tls))
         throw new UsageError("some URLs use TLS and others do not; use rediss:// for all replicas or for none");

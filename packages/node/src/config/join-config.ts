@@ -77,7 +77,8 @@ export function joinConfigOf(
 ): JoinConfig | undefined {
   if (join === undefined) return undefined;
   const { members = new Map<string, Address>(), address = members.get(member), cluster } = join;
-  const [object, backup] = [parseS3Url(join.restore ?? ""), path("join.restore")];
+  const object = parseS3Url(join.restore ?? "");
+  const backup = path("join.restore");
   return {
     secret: path("join.secret") ?? "",
     members,

@@ -235,7 +235,8 @@ function assemble(
   const parsed = data as Parsed;
   const path = (key: string) => pathOf(SETTINGS.find((setting) => setting.key === key)!);
   const tls = (server: string): TlsFiles | undefined => {
-    const [certificate, key] = [path(`${server}.tls.certificate`), path(`${server}.tls.key`)];
+    const certificate = path(`${server}.tls.certificate`);
+    const key = path(`${server}.tls.key`);
     const ca = path(`${server}.tls.ca`);
     // `checkConfig` refuses a pair with an empty half.
     if (certificate === undefined && key === undefined && ca === undefined) return undefined;

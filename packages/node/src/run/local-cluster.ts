@@ -233,7 +233,8 @@ class InProcessCluster implements LocalCluster {
   }
 
   async #join(options: readonly Word[]): Promise<number> {
-    const [token, { privateKey }] = [makeKeyPair(), makeKeyPair()];
+    const token = makeKeyPair();
+    const { privateKey } = makeKeyPair();
     const index = this.#parts.keys.push({ present: privateKey }) - 1;
     const name = nameOf(index);
     this.replicas[index] = undefined;

@@ -26,9 +26,13 @@ import { backupsBy, filesIn, logOf, madeBackups, restore, type State, stateOf } 
 const STATES_PER_STEP = scaled({ small: 1, all: 1, long: 20 });
 
 it("restores to random commits have the state of that commit, through the life of a cluster", async () => {
-  const [rng, wallet] = [createRng(SEED), new Wallet(1)];
-  const [folder, secrets] = [temporaryDirectory("backups"), temporaryDirectory("keys")];
-  const [keyFile, first, second] = [join(secrets, "data.key"), makeEncryptionKey(), makeEncryptionKey()];
+  const rng = createRng(SEED);
+  const wallet = new Wallet(1);
+  const folder = temporaryDirectory("backups");
+  const secrets = temporaryDirectory("keys");
+  const keyFile = join(secrets, "data.key");
+  const first = makeEncryptionKey();
+  const second = makeEncryptionKey();
   const keys = parseEncryptionKeys(`${second}\n${first}`);
   writeFileSync(keyFile, first, { mode: 0o600 });
   const flags = ["--backup-directory", folder];

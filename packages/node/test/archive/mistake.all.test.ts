@@ -16,7 +16,8 @@ const orders = (from: number, to: number): string[] =>
   Array.from({ length: to - from }, (_, at) => `order:${from + at}`);
 
 it("the runbook restores each write before a mistake, and none after it", async () => {
-  const [folder, dir] = [temporaryDirectory("backups"), temporaryDirectory("restored")];
+  const folder = temporaryDirectory("backups");
+  const dir = temporaryDirectory("restored");
   const cluster = await startProcessCluster({ replicas: 1, etcd: true, flags: ["--backup-directory", folder] });
   const client = await RespClient.connect(cluster.redisPort(0));
   const write = (from: number, to: number, value: string) =>
@@ -123,7 +124,8 @@ describe.each(["plain", "encrypted"] as const)("a %s archive", (kind) => {
   const key = makeEncryptionKey();
   const keys = kind === "plain" ? undefined : parseEncryptionKeys(key);
   const keyFlags = kind === "plain" ? [] : ["--encryption-command", `echo ${key}`];
-  let [original, foreign] = ["", ""];
+  let original = "";
+  let foreign = "";
   /** The states at the ends of the archive's files 1 to 3. */
   const states: State[] = [];
 
@@ -256,7 +258,8 @@ describe.each(["plain", "encrypted"] as const)("a %s archive", (kind) => {
 
   it("is refused with the command for the archive of another member, even under a relative path", async () => {
     const { files, folder } = copyArchive();
-    const [member, cwd] = [dirname(dirname(files[0]!)), process.cwd()];
+    const member = dirname(dirname(files[0]!));
+    const cwd = process.cwd();
     cpSync(member, `${member}-other`, { recursive: true });
     onTestFinished(() => process.chdir(cwd));
     process.chdir(folder);
@@ -281,7 +284,8 @@ describe.each(["plain", "encrypted"] as const)("a %s archive", (kind) => {
   });
 
   it("moves to another key with its backup", async () => {
-    const [{ folder }, next] = [copyArchive(), makeEncryptionKey()];
+    const { folder } = copyArchive();
+    const next = makeEncryptionKey();
     const only = ["--encryption-command", `echo ${next}`];
     expect((await restore([folder, ...only])).code).toBe(kind === "plain" ? EXIT.corruption : EXIT.configuration);
     const both = ["--encryption-command", `echo ${next}; echo ${key}`, "--plain"];

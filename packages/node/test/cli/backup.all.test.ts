@@ -64,7 +64,8 @@ it("the state of a stopped replica gives no backup if it is older than the repli
   const cluster = await startProcessCluster();
   const client = await RespClient.connect(cluster.redisPort(0));
   const data = join(cluster.directoryOf(2), "data");
-  const [state, old] = [join(data, "state-1"), temporaryDirectory("state")];
+  const state = join(data, "state-1");
+  const old = temporaryDirectory("state");
   await client.run("SET", "a", "1");
   await (await RespClient.connect(cluster.redisPort(2))).run("GET", "a");
   await cluster.stop(2);

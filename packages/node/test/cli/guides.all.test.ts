@@ -78,7 +78,8 @@ it.runIf(hasTlsClient)("the guide for servers gives a closed cluster, and a four
 
 it("a replica and its backup are encrypted as the guide says, and the restored cluster has the data", async () => {
   const page = blocks("docs/encryption.md", "start", "backUp", "trust");
-  const [shell, folder] = [await openShell(), "old/a"];
+  const shell = await openShell();
+  const folder = "old/a";
   await shell.run(ONE_MEMBER);
   const plain = await shell.serve(START, { folder });
   await shell.run("quorate call SET a plain\nquorate backup sunday.backup", { folder });
@@ -94,7 +95,9 @@ it("a replica and its backup are encrypted as the guide says, and the restored c
 });
 
 it("the commands that check a configuration print what the guide shows", async () => {
-  const [page, shell, folder] = [readPage("docs/configuration.md"), await openShell(), "cluster/a"];
+  const page = readPage("docs/configuration.md");
+  const shell = await openShell();
+  const folder = "cluster/a";
   await shell.run(serverBlocks().init);
   const { check } = blocks("docs/configuration.md", "check");
   expect(await shell.run(check, { folder })).toMatch(/durability.*fsync.*quorate.yaml[\s\S]*"\$schema"/);
@@ -106,7 +109,8 @@ it("the commands that check a configuration print what the guide shows", async (
 
 it.runIf(redisVersion() !== undefined)("a cluster with larger values imports Redis, and becomes a cache", async () => {
   const page = { ...blocks("docs/redis.md", "import", "cache"), ...blocks("docs/reference/redis.md", "init") };
-  const [shell, old] = [await openShell(), await RedisServer.start()];
+  const shell = await openShell();
+  const old = await RedisServer.start();
   await (await RespClient.connect(old.port)).run("SET", "a", "moved");
   await shell.run(page.init);
   await startThree(shell, "cluster");
@@ -119,7 +123,8 @@ it.runIf(redisVersion() !== undefined)("a cluster with larger values imports Red
 });
 
 it("quorate init takes the options and the file of the guides for TLS and the ledger", async () => {
-  const [page, shell] = [readPage("docs/ledger.md"), await openShell()];
+  const page = readPage("docs/ledger.md");
+  const shell = await openShell();
   writeFileSync(join(shell.directory, "ledger.json"), blocksOf(page, "json")[0]!);
   await shell.run(blocksOf(page).find((block) => block.startsWith("quorate init"))!);
   expect(await shell.run("cat cluster/d/genesis.json")).toMatch(/"chainId": ?4711/);

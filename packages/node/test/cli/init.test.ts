@@ -242,7 +242,8 @@ describe("the operators of a new cluster", () => {
   it.each(["init", "init --secure --json", "restore --json", "restore --secure"])(
     "are one new key after %s in Byzantine mode",
     async (line) => {
-      const [dir, backup] = [fresh(), line.startsWith("restore") ? [writeBackup()] : []];
+      const dir = fresh();
+      const backup = line.startsWith("restore") ? [writeBackup()] : [];
       const { stdout } = await run(...line.split(" "), ...backup, ...MEMBERS, "--byzantine", "1", "--dir", dir);
       expect(stdout).toContain(join(dir, "operator.key"));
       await expectOperator(dir, "operator.key");

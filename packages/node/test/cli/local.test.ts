@@ -37,7 +37,8 @@ async function startLocal(...flags: readonly string[]): Promise<Local> {
   const child = startProcess([...(await quorateCommand()), "local", "--json", ...flags], {
     stdio: ["ignore", "pipe", "pipe"],
   });
-  let [stdout, stderr] = ["", ""];
+  let stdout = "";
+  let stderr = "";
   child.stdout!.on("data", (text) => (stdout += text));
   child.stderr!.on("data", (text) => (stderr += text));
   return {

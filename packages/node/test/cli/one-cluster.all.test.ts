@@ -92,7 +92,8 @@ it.runIf(hasRedisCli)(
   { timeout: 900_000 },
   async () => {
     const { directory, follow, join, makeProject, run, start } = await openTerminal();
-    const [readme, gettingStarted] = [readPage("README.md"), readPage("docs/getting-started.md")];
+    const readme = readPage("README.md");
+    const gettingStarted = readPage("docs/getting-started.md");
     const [, command] = /To follow all guides on one cluster, start it with `(.*?)`/.exec(gettingStarted)!;
     const first = await start(command!);
 

@@ -44,7 +44,9 @@ interface ShellOptions {
 }
 
 export async function openShell({ hasHostNames = false, program }: ShellOptions = {}) {
-  const [directory, bin, offset] = [temporaryDirectory("page"), temporaryDirectory("bin"), await freeOffset(MACHINES)];
+  const directory = temporaryDirectory("page");
+  const bin = temporaryDirectory("bin");
+  const offset = await freeOffset(MACHINES);
   const [node, entry] = program === undefined ? await quorateCommand() : [process.execPath, program];
   writeFileSync(join(bin, "quorate"), `#!/bin/sh\nexec "${node}" "${entry}" "$@"\n`, { mode: 0o755 });
   writeFileSync(join(bin, "etcdctl"), PATIENT_ETCDCTL, { mode: 0o755 });
@@ -65,7 +67,8 @@ export async function openShell({ hasHostNames = false, program }: ShellOptions 
 
   function launch(script: string, place: Place) {
     const { env, folder = ".", machine = 1 } = place;
-    const [text, listen] = [translate(script, place), hasHostNames ? `127.0.1.${machine}` : "127.0.0.1"];
+    const text = translate(script, place);
+    const listen = hasHostNames ? `127.0.1.${machine}` : "127.0.0.1";
     const child = startProcess(["sh", "-ec", text], {
       cwd: resolve(directory, folder),
       stdio: ["ignore", "pipe", "pipe"],

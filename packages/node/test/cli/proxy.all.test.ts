@@ -22,10 +22,12 @@ it("clients of the proxy notice no freeze, stop or kill of their replica", async
 
   const counts: number[] = [];
   const loops: Promise<void>[] = [];
-  let [isOver, failure]: [boolean, unknown] = [false, undefined];
+  let isOver: boolean = false;
+  let failure: unknown = undefined;
   atEnd(() => void (isOver = true));
   const work = async (at: number): Promise<void> => {
-    const [producer, worker] = [await RespClient.connect(port!), await RespClient.connect(port!)];
+    const producer = await RespClient.connect(port!);
+    const worker = await RespClient.connect(port!);
     for (let count = 1; !isOver; counts[at] = count++, await pause(100)) {
       worker.send(["BLPOP", `jobs ${at}`, "0"]);
       producer.send(["MULTI"], ["INCR", `count ${at}`], ["RPUSH", `jobs ${at}`, String(count)], ["EXEC"]);
@@ -79,7 +81,8 @@ it("many connections exhaust no sessions, and survive a switch and restarts of t
   const cluster = await startProcessCluster({ durability: "os" });
   let proxy = await startProxy(cluster);
   const { port } = proxy;
-  const [inRow, atOnce] = [scaled({ small: 20, all: 20, long: 20_000 }), scaled({ small: 20, all: 20, long: 5000 })];
+  const inRow = scaled({ small: 20, all: 20, long: 20_000 });
+  const atOnce = scaled({ small: 20, all: 20, long: 5000 });
   const lanes = Math.ceil(inRow / 400);
   const connectInRow = async (lane: number): Promise<void> => {
     for (let count = 1; count <= inRow / lanes; count++) {

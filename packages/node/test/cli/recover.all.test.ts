@@ -186,7 +186,8 @@ it("the recovered cluster starts although the old settings name the old cluster 
   await cluster.kill(0);
   await writers.ended;
   const root = temporaryDirectory("recover");
-  const [secret, directory] = [join(root, "secret"), join(root, "recovered")];
+  const secret = join(root, "secret");
+  const directory = join(root, "recovered");
   writeFileSync(secret, "s".repeat(64), { mode: 0o600 });
   const idIn = (folder: string): string => JSON.parse(readFileSync(join(folder, "genesis.json"), "utf8")).clusterId;
   const members = { r1: printAddress(cluster.peerAddress(0)) };

@@ -31,7 +31,8 @@ it("a local cluster across regions loses and repeats no write while its window c
   const counts: number[] = [];
   let isOver = false;
   const write = async (machine: number): Promise<void> => {
-    const [writer, reader] = [await connect(machine), await connect((machine % MACHINES.length) + 1)];
+    const writer = await connect(machine);
+    const reader = await connect((machine % MACHINES.length) + 1);
     while (!isOver) {
       const reply = await writer.run("INCR", "n");
       expect(reply).toMatch(/^:\d+$/);

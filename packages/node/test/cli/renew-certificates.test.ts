@@ -79,7 +79,8 @@ const LIVE = "GET /livez HTTP/1.1\r\nhost: localhost\r\n\r\n";
 describe("after SIGHUP, a replica", () => {
   it("uses the new certificates for new connections and keeps the existing ones", async () => {
     const { begin, put } = await initialize();
-    const [first, second] = [makeKeyPair(), makeKeyPair()];
+    const first = makeKeyPair();
+    const second = makeKeyPair();
     put(first);
     const { one, ports } = await begin();
     const old = { redis: await open(ports.redis), http: await open(ports.http) };
@@ -98,7 +99,8 @@ describe("after SIGHUP, a replica", () => {
 
   it("keeps its certificates if the new certificate and key do not match", async () => {
     const { begin, config, put } = await initialize();
-    const [first, second] = [makeKeyPair(), makeKeyPair()];
+    const first = makeKeyPair();
+    const second = makeKeyPair();
     put(first);
     const { one, ports } = await begin();
     const { length } = lines(one);

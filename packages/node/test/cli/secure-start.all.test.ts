@@ -165,7 +165,9 @@ it("a replica follows exchanged links to its certificates, and keeps them while 
     symlinkSync(name, join(folder, "..next"));
     renameSync(join(folder, "..next"), join(folder, "..data"));
   };
-  const [first, second, other] = [server(), server(), makeAuthority("other", 1)];
+  const first = server();
+  const second = server();
+  const other = makeAuthority("other", 1);
   await logsTwice("certificate reloaded", () => {
     mount("..1", first, authority.cert);
     for (const file of ["tls.crt", "tls.key", "ca.crt"]) {

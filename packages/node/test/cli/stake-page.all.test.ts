@@ -34,7 +34,8 @@ function keepRunning(argv: readonly string[]) {
 }
 
 async function startLocal(flags: string, count: number) {
-  const [root, offset] = [temporaryDirectory("stake"), await freeOffset(count)];
+  const root = temporaryDirectory("stake");
+  const offset = await freeOffset(count);
   const directory = join(root, "cluster");
   const where = ["--in-process", "--durability", "os", "--dir", directory, "--port-offset", `${offset}`];
   const output = keepRunning(["local", ...flags.split(" "), ...where]);

@@ -89,7 +89,8 @@ describe("a client of a real cluster", () => {
   it("holds a lock across restarts and is fenced off after losing it", async () => {
     const cluster = await openRealCluster({ replicas: 3 });
     const options = { timeoutMs: 10_000, attemptMs: 1_000 };
-    const [one, two] = [connect(cluster.urls, options), connect(cluster.urls, options)];
+    const one = connect(cluster.urls, options);
+    const two = connect(cluster.urls, options);
     const first = await one.lock("server", { leaseMs: 4_000 });
     const waiting = two.lock("server", { leaseMs: 4_000 });
     for (const index of [0, 1, 2]) {

@@ -14,7 +14,8 @@ it("a client follows a cluster into Byzantine mode, through a removal and back, 
     if (event.kind === "replica-added") urls.add(event.url);
     if (event.kind === "replica-removed") urls.delete(event.url);
   };
-  let [isLying, isSigned] = [false, false];
+  let isLying = false;
+  let isSigned = false;
   const asked = new Set<string>();
   // The first replica claims a later epoch in crash mode, with itself and a stranger as the members.
   const lying: typeof fetch = async (url, init) => {

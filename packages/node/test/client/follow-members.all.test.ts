@@ -37,7 +37,8 @@ it("a client does not use a named URL at which another cluster answers", async (
   const other = await startCluster({ replicas: 1, http: {} });
   const wrong = { host: "127.0.0.1", port: Number(new URL(other.httpUrl(0)).port) };
   const cluster = await startCluster({ http: { others: new Map([["r2", wrong]]) } });
-  const [added, asked]: [string[], string[]] = [[], []];
+  const added: string[] = [];
+  const asked: string[] = [];
   const client = connect(cluster.httpUrl(0), {
     log: (event) => void (event.kind === "replica-added" && added.push(event.url)),
     fetch: (url, init) => {

@@ -163,7 +163,8 @@ describe("a receipt", () => {
       return encodeEpochCertificate({ ...header, signatures: signed(epochEndStatement(cluster, header)) });
     };
     const hash = (bytes: Uint8Array) => createHash("sha256").update(bytes).digest();
-    const [entry, previous] = [Uint8Array.of(1, 0, 1, 0, 0, 0, 0, 4), new Uint8Array(32)];
+    const entry = Uint8Array.of(1, 0, 1, 0, 0, 0, 0, 4);
+    const previous = new Uint8Array(32);
     const signatures = signed(headStatement(cluster, 1, 1, hash(headInput(previous, hash(leafInput(entry))))));
     const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString("base64");
     const forged = base64(encodeReceipt({ entry, previous, leaves: [], epoch: 1, signatures, epochs: [endAt(5)] }));

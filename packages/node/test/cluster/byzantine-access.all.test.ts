@@ -23,11 +23,13 @@ import { start } from "../cli/run.ts";
 import { openRealCluster } from "../client/real-cluster.ts";
 
 const PAGE = readFileSync(new URL("../../../../docs/byzantine-access.md", import.meta.url), "utf8");
-const [SHOP_TOKEN, EVE_TOKEN] = ["s".repeat(32), "e".repeat(32)];
+const SHOP_TOKEN = "s".repeat(32);
+const EVE_TOKEN = "e".repeat(32);
 
 async function open(hasUsers = true) {
   const directory = temporaryDirectory("keys");
-  const [admin, app] = [await generateUserKey(), await generateUserKey()];
+  const admin = await generateUserKey();
+  const app = await generateUserKey();
   const keyFile = join(directory, "admin.key");
   writeFileSync(keyFile, admin.pem, { mode: 0o600 });
   const users = [
@@ -211,7 +213,8 @@ it("watches and connections end when their user loses a key, or its binding to t
 });
 
 it("the commands of the page work, a key user changes the members by a vote, and an observer forwards its commands", async () => {
-  const [directory, offset] = [temporaryDirectory("signed"), await freeOffset(4)];
+  const directory = temporaryDirectory("signed");
+  const offset = await freeOffset(4);
   const words = /`quorate (local .*?) --dir/.exec(PAGE)![1]!.split(" ");
   const local = start([
     ...words,

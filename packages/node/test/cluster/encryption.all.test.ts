@@ -65,8 +65,11 @@ async function startHere(config: string, env: Record<string, string>) {
 }
 
 it("no file shows a key or a value after encryption, an interrupted rotation, a lost disk, restore and recover", async () => {
-  const [first, second, third] = [makeEncryptionKey(), makeEncryptionKey(), makeEncryptionKey()];
-  const [backups, keyFile] = [temporaryDirectory("backups"), join(temporaryDirectory("keys"), "data.key")];
+  const first = makeEncryptionKey();
+  const second = makeEncryptionKey();
+  const third = makeEncryptionKey();
+  const backups = temporaryDirectory("backups");
+  const keyFile = join(temporaryDirectory("keys"), "data.key");
   const setKeys = (...keys: readonly string[]): void => writeFileSync(keyFile, keys.join("\n"), { mode: 0o600 });
   const flags = ["--encryption-file", keyFile];
   const members = [0, 1, 2];

@@ -70,7 +70,9 @@ it(
   "2,000 locks whose waiters have the longest names end in the same millisecond",
   async () => {
     const client = await connect();
-    const [locks, waiters, locksPerScript] = [2000, 4, 100];
+    const locks = 2000;
+    const waiters = 4;
+    const locksPerScript = 100;
     const wait = (bytes: number): string => `redis.call('LOCK.WAIT', key, string.rep(at, ${bytes}), 600000, 600000)`;
     const tooLong = await client.run("EVAL", `local key, at = 'lock', 1 ${wait(8_000_000)}`, "0");
     expect(tooLong).toContain("the name of an owner has at most 1024 bytes");

@@ -135,7 +135,8 @@ function settled(promise: Promise<unknown>): () => boolean {
 it.runIf(process.platform === "linux")(
   "a replica that stays in one command for longer than all time-outs loses no link and no client",
   async () => {
-    const [client, probe] = [await connect(0), await connect(0)];
+    const client = await connect(0);
+    const probe = await connect(0);
     const loop = (count: number): string[] => script(`for i = 1, ${count} do local a = i % 7.5 end return 1`);
     await besideOtherClients(async () => {
       // The first script of a replica is slow even if it is short, and would be mistaken for the long command.

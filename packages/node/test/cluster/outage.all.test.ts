@@ -6,7 +6,9 @@ import { RespClient, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 
-const [R1, R2, R3] = [0, 1, 2];
+const R1 = 0;
+const R2 = 1;
+const R3 = 2;
 const ALL = [R1, R2, R3];
 const WAIT_MS = 120_000;
 const LARGE = "x".repeat(1_000_000);

@@ -27,8 +27,10 @@ const VALUE_BYTES = 100_000;
 async function restoredFolder(): Promise<string> {
   const old = (await startCluster({ replicas: 1 })).replica(0);
   for (let key = 0; key < KEYS; key++) await call(old, "SETRANGE", `k${key}`, VALUE_BYTES - 1, "x");
-  const [directory, backup] = [temporaryDirectory("restored"), old.backup()!];
-  const [file, cluster] = [join(directory, "backup"), join(directory, "cluster")];
+  const directory = temporaryDirectory("restored");
+  const backup = old.backup()!;
+  const file = join(directory, "backup");
+  const cluster = join(directory, "cluster");
   writeFileSync(file, Buffer.concat([...backup.bytes]));
   backup.close();
   expect(await run("restore", file, "--members", "a=127.0.0.1:9001", "--dir", cluster)).toMatchObject({ code: 0 });

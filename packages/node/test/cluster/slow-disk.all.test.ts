@@ -26,10 +26,8 @@ async function startWithSlowDisk() {
   });
   atEnd(() => opening.mockRestore());
   const cluster = await startCluster({ durability: "memory", redis: {} });
-  const [slow, other] = [
-    await RespClient.connect(cluster.redisPort(0)),
-    await RespClient.connect(cluster.redisPort(1)),
-  ];
+  const slow = await RespClient.connect(cluster.redisPort(0));
+  const other = await RespClient.connect(cluster.redisPort(1));
   let isWriting = true;
   const writing = (async () => {
     for (; isWriting; await advance(250)) await other.run("INCR", "other");

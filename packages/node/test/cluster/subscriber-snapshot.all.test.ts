@@ -12,7 +12,8 @@ it("a member closes its subscribers when it restores a snapshot", async () => {
     limits: { gcDepth: 24, weakDepth: 12, checkpointCommits: 32 },
     logger: { ...SILENT, info: (_, message) => (isRestored ||= message === "restored the state of a peer's snapshot") },
   });
-  const [publisher, away] = [cluster.replica(0), cluster.replica(2)];
+  const publisher = cluster.replica(0);
+  const away = cluster.replica(2);
   const subscriber = await RespClient.connect(cluster.redisPort(2));
   await subscriber.run("SUBSCRIBE", "news");
   await write(publisher, "PUBLISH news first");

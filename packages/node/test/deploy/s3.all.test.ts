@@ -128,7 +128,8 @@ describe.runIf(WEED !== undefined)("with SeaweedFS", () => {
 
   it("initial members start with an encrypted backup from S3, and make their own backups there", async () => {
     const env = { ...KEY, AWS_ENDPOINT_URL: endpoint, QUORATE_ENCRYPTION_VARIABLE: "KEYS", KEYS: "7".repeat(64) };
-    const [old, cluster] = [await formed("a"), await createInitialMembers({ inProcess: true, env })];
+    const old = await formed("a");
+    const cluster = await createInitialMembers({ inProcess: true, env });
     const backup = ["backup", "s3://backups/initial/last", "--url", old.url("a"), "--token", TOKENS.admin];
     expect((await quorate(backup, env)).code).toBe(0);
     await objects.write({ bucket, key: "initial/junk" }, [Buffer.from("junk\n")]);
@@ -191,7 +192,8 @@ describe.runIf(WEED !== undefined)("with SeaweedFS", () => {
   it("a replica writes while the server is frozen, drops its waiting commits, and starts again with a new backup", async () => {
     const flags = [...archiveFlags("s3://backups/frozen"), "--backup-keep", "1"];
     const cluster = await startProcessCluster({ replicas: 1, flags });
-    const [client, url] = [await RespClient.connect(cluster.redisPort(0)), cluster.httpUrl(0)];
+    const client = await RespClient.connect(cluster.redisPort(0));
+    const url = cluster.httpUrl(0);
     await client.run("SET", "a", "1");
     await madeBackups(cluster, 0, 1);
     await waitUntil(async () => (await keysIn("frozen/")).length === 2, "the first file of the archive");
@@ -225,7 +227,8 @@ describe.runIf(WEED !== undefined)("with SeaweedFS", () => {
   it.each([0, 1, 16 * MIB - 1, 16 * MIB, 32 * MIB + 1])(
     "an object of %i bytes is read as it was written",
     async (size) => {
-      const [bytes, location] = [randomBytes(size), { bucket, key: `sizes/a=b@${size}.x` }];
+      const bytes = randomBytes(size);
+      const location = { bucket, key: `sizes/a=b@${size}.x` };
       await objects.write(location, [bytes.subarray(0, 1000), bytes.subarray(1000)]);
       const [object] = await objects.list(location);
       expect((await buffer(objects.read(object!))).equals(bytes)).toBe(true);
@@ -271,7 +274,8 @@ describe.runIf(WEED !== undefined)("with SeaweedFS", () => {
     await new Promise<void>((resolve) => proxy.listen(0, "127.0.0.1", resolve));
     atEnd(() => proxy.close().closeAllConnections());
     const flaky = new S3Objects({ endpoint: `http://127.0.0.1:${(proxy.address() as AddressInfo).port}`, env: KEY });
-    const [bytes, location] = [randomBytes(20 * MIB), { bucket, key: "flaky" }];
+    const bytes = randomBytes(20 * MIB);
+    const location = { bucket, key: "flaky" };
     await flaky.write(location, [bytes]);
     expect((await buffer(flaky.read((await flaky.list(location))[0]!))).equals(bytes)).toBe(true);
   });

@@ -68,7 +68,8 @@ class Inode {
     const end = position + bytes.length;
     for (let page = Math.floor(position / PAGE_BYTES); page * PAGE_BYTES < end; page++) {
       const start = page * PAGE_BYTES;
-      const [from, to] = [Math.max(start, position), Math.min(start + PAGE_BYTES, end)];
+      const from = Math.max(start, position);
+      const to = Math.min(start + PAGE_BYTES, end);
       const part = bytes.subarray(from - position, to - position);
       // The device may share the old buffer of the page.
       const content =

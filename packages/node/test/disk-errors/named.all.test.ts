@@ -64,7 +64,8 @@ describe.runIf(CAN_INJECT)("errors of the disk", () => {
   it("a folder that was copied without a sync outlives a loss of power after its start", async () => {
     const trial = await Trial.create(library);
     const { disk, members } = trial;
-    const [made, copy] = [join(disk.outside, "restored"), join(disk.root, "cluster")];
+    const made = join(disk.outside, "restored");
+    const copy = join(disk.root, "cluster");
     await succeed(...(await prepareRestore(trial)), "--dir", made);
     renameSync(made, copy);
     disk.adopt("unsynced");

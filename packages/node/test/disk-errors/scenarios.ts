@@ -61,7 +61,8 @@ export async function createCluster(directory: string, members: readonly Member[
  */
 export async function prepareRestore(trial: Trial): Promise<readonly string[]> {
   const [first, source] = trial.members;
-  const [directory, backup] = [join(trial.disk.outside, "source"), join(trial.disk.root, "backup")];
+  const directory = join(trial.disk.outside, "source");
+  const backup = join(trial.disk.root, "backup");
   await createCluster(directory, [source]);
   const stop = await serve([...source.startIn(directory), "--durability", "memory"]);
   await trial.write(source, 20, VALUE_BYTES);

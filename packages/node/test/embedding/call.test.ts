@@ -42,7 +42,9 @@ async function thrown(promise: Promise<unknown>): Promise<CallError> {
 
 describe("call", () => {
   it("returns plain values from any replica", async () => {
-    const [a, b, c] = [cluster.replica(0), cluster.replica(1), cluster.replica(2)];
+    const a = cluster.replica(0);
+    const b = cluster.replica(1);
+    const c = cluster.replica(2);
     expect(await call(a, "SET", "greeting", "grüße")).toBe("OK");
     expect(await call(b, "GET", "greeting")).toBe("grüße");
     expect(await call(c, "GET", "nothing")).toBeNull();

@@ -28,7 +28,8 @@ function trigger(key: string): void {
 
 const set = redisModule.families.flatMap(({ commands }) => commands).find(({ name }) => name === "SET")!;
 const expiry = BUILT_IN_MODULES.find(({ name }) => name === "keys")!.deadlines![0]!;
-const [runSet, runExpiry] = [set.run, expiry.run];
+const runSet = set.run;
+const runExpiry = expiry.run;
 set.run = (context, args) => {
   const reply = runSet(context, args);
   if (args[1] === "now") trigger(args[0]!);

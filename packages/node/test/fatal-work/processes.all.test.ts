@@ -52,7 +52,9 @@ const explain = async (cluster: ProcessCluster, replica: number): Promise<string
 /** Adds numbers to a set through all replicas. `stop` checks that the set has each acknowledged number, and returns the longest pause. */
 function startLoad(cluster: ProcessCluster) {
   const acknowledged: string[] = [];
-  let [isStopped, lastAt, pauseMs] = [false, performance.now(), 0];
+  let isStopped = false;
+  let lastAt = performance.now();
+  let pauseMs = 0;
   const loop = (async () => {
     for (let count = 0; !isStopped; count++, await pause(20)) {
       const reply = await ask(cluster, count % cluster.size, `SADD load ${count}`).catch(() => "");
@@ -142,7 +144,8 @@ it.each(scaled({ small: [[0]], all: [[0]], long: [[0], [0, 1]] }).map((immune) =
   async ({ immune }) => {
     const cluster = await startDefective();
     for (const replica of immune) writeFileSync(join(cluster.directoryOf(replica), "immune"), "");
-    const [{ restarts }, stopLoad] = [keepRestarting(cluster), startLoad(cluster)];
+    const { restarts } = keepRestarting(cluster);
+    const stopLoad = startLoad(cluster);
     const client = await connect([cluster.httpUrl(0)], { timeoutMs: WAIT_MS });
     expect(await client.command("SET", "defect:invariant", "now").finally(() => client.close())).toBe("OK");
     await waitUntil(() => logOf(cluster, 2).includes("restored the state"), "a snapshot", WAIT_MS);
@@ -203,7 +206,8 @@ it("one command continues without a missing member, which discards its state whe
   const encryptionFile = join(temporaryDirectory("keys"), "data.key");
   writeFileSync(encryptionFile, makeEncryptionKey(), { mode: 0o600 });
   const cluster = await startDefective({ encryptionFile });
-  const [config, env] = [configOf(cluster, 1), ["--config", configOf(cluster, 1)]];
+  const config = configOf(cluster, 1);
+  const env = ["--config", configOf(cluster, 1)];
   writeFileSync(config, `${readFileSync(config, "utf8")}\nencryption:\n  file: ${encryptionFile}\n`);
   writeFileSync(join(cluster.directoryOf(0), "immune"), "");
   const exits = [1, 2].map((replica) => once(cluster.process(replica), "exit"));
@@ -253,7 +257,8 @@ it("a frozen replica triggers nothing, a stalled one obeys SIGTERM, and recover 
   timeout: 600_000,
 }, async () => {
   const cluster = await startDefective({ replicas: 1, flags: ["--watchdog-limit", "30"] });
-  const [child, config] = [cluster.process(0), ["--config", configOf(cluster, 0)]];
+  const child = cluster.process(0);
+  const config = ["--config", configOf(cluster, 0)];
   expect(await ask(cluster, 0, "SET kept 1")).toBe("OK");
   void ask(cluster, 0, "SET defect:loop now").catch(() => undefined);
   const mark = join(cluster.directoryOf(0), "data/applying");

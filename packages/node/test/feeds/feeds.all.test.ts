@@ -39,7 +39,8 @@ it("a feed marks transactions, omits undone ones, and records votes, timers and 
 });
 
 it("a hash of 100,000 fields arrives over several commits, and one HSET then takes under 1 kB", () => {
-  const [source, copy] = [new FeedDriver(), new FeedDriver()];
+  const source = new FeedDriver();
+  const copy = new FeedDriver();
   for (let part = 0; part < 4; part++)
     source.run("HSET", "a", ...Array.from({ length: 50_000 }, (_, at) => `${part}:${at}`));
   source.cli("FEED.CREATE f PREFIX a");
@@ -54,7 +55,8 @@ it("a hash of 100,000 fields arrives over several commits, and one HSET then tak
 });
 
 it("a full feed trims or refuses", () => {
-  const [trimming, refusing] = [withFeed("MAXLEN 10"), withFeed("MAXLEN 10 WHENFULL REFUSE")];
+  const trimming = withFeed("MAXLEN 10");
+  const refusing = withFeed("MAXLEN 10 WHENFULL REFUSE");
   for (let at = 0; at < 12; at++) for (const driver of [trimming, refusing]) driver.cli("INCR a");
   expect(trimming.feed("f")[0]!.id).toBe("1000000-5");
   expect(refusing.cli("INCR a")).toContain("FEEDFULL");
@@ -231,7 +233,9 @@ it.each([
 });
 
 it("the gauges count feeds, stopped feeds and entries", async () => {
-  const [driver, metrics, replica] = [withFeed(), createMetrics(), createSoloReplica()];
+  const driver = withFeed();
+  const metrics = createMetrics();
+  const replica = createSoloReplica();
   onTestFinished(() => {
     metrics.stop();
     return replica.close();

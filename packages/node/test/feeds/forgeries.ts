@@ -43,7 +43,8 @@ export function forgeryIn(driver: Driver, name: string): string | undefined {
   if (!(read(driver, "FEED.LIST") as Plain[]).includes(name)) return `${key} exists without a feed`;
   if (type !== "stream") return `${key} is a ${type}`;
   if (read(driver, "PTTL", key) !== -1) return `${key} has an expiry`;
-  const [feed, stream] = [read(driver, "FEED.INFO", name), read(driver, "XINFO", "STREAM", key)];
+  const feed = read(driver, "FEED.INFO", name);
+  const stream = read(driver, "XINFO", "STREAM", key);
   const lastId = fieldOf(stream, "last-generated-id");
   if (lastId !== fieldOf(feed, "last-id")) return `${key} has the last ID ${lastId}`;
   return Number(fieldOf(stream, "entries-added")) > Number(fieldOf(feed, "entries"))

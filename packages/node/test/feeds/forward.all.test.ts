@@ -12,7 +12,8 @@ it.each(redisVersion() === undefined ? ["a cluster"] : ["a cluster", "Redis"])(
   "a connector to %s resumes, is fenced, and reports refused entries and gaps",
   async (kind) => {
     const ports = [await startOne(), kind === "Redis" ? (await RedisServer.start()).port : await startOne()];
-    const [source, target] = [await RespClient.connect(ports[0]!), await RespClient.connect(ports[1]!)];
+    const source = await RespClient.connect(ports[0]!);
+    const target = await RespClient.connect(ports[1]!);
     const [from, to] = ports.map((port) => `redis://127.0.0.1:1,127.0.0.1:${port}`) as [string, string];
     const send = async (...lines: string[]) => {
       for (const line of lines) await source.run(...line.split(" "));
@@ -63,7 +64,8 @@ it("a connector that is stopped while a server is unreachable does not report th
 /** Starts a source cluster and a target cluster. The source has the feed `f` for the prefix `a:`. */
 async function startPair(options = "") {
   const ports = [await startOne(), await startOne()];
-  const [source, target] = [await RespClient.connect(ports[0]!), await RespClient.connect(ports[1]!)];
+  const source = await RespClient.connect(ports[0]!);
+  const target = await RespClient.connect(ports[1]!);
   await source.run(...`FEED.CREATE f PREFIX a: ${options}`.trim().split(" "));
   const argv = ["forward", `redis://127.0.0.1:${ports[0]}/feed/f`, `redis://127.0.0.1:${ports[1]}`];
   return { argv, source, target };
@@ -78,8 +80,10 @@ async function metricsAt(url: string): Promise<Readonly<Record<string, number>>>
 }
 
 it("a connector splits a transaction that exceeds the target's limits, passes a gap, and counts both", async () => {
-  const [{ argv, source, target }, [port]] = [await startPair(), await freePorts(1)];
-  const [address, options] = [`127.0.0.1:${port}`, ["--accept-gaps", "--metrics"]];
+  const { argv, source, target } = await startPair();
+  const [port] = await freePorts(1);
+  const address = `127.0.0.1:${port}`;
+  const options = ["--accept-gaps", "--metrics"];
   await target.run("SETTING.SET", "step-limit", "20000");
   await run(...argv, "--catch-up");
   await source.run("SET", "a:lost", "x");

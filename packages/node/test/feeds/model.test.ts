@@ -25,7 +25,9 @@ const errorOf = (reply: Reply): string => (reply.kind === "error" ? printReply(r
 const counted = (words: Words): Words => [String(words.length), ...words];
 
 const expiries: Generator = (chance) => {
-  const [key, ms, field] = [chance.key(), String(chance.between(1, 400)), `v${chance.below(30)}`];
+  const key = chance.key();
+  const ms = String(chance.between(1, 400));
+  const field = `v${chance.below(30)}`;
   return [
     chance.pick([
       ["PEXPIRE", key, ms],
@@ -39,7 +41,9 @@ const expiries: Generator = (chance) => {
 };
 
 const others: Generator = (chance) => {
-  const [key, other, write] = [chance.key(), chance.key(), GENERATORS["lists"]!(chance)[0]!];
+  const key = chance.key();
+  const other = chance.key();
+  const write = GENERATORS["lists"]!(chance)[0]!;
   return [
     chance.weighted<Words>(
       [4, ["JSON.SET", key, "$", `{"a":[${chance.below(9)}],"b":"é"}`]],
@@ -95,14 +99,17 @@ it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
     const stepsPerCommand = isTight ? TIGHT_STEPS : FEW_STEPS.stepsPerCommand;
     const config = { ...FEW_STEPS, stepsPerCommand, stepsPerCommit: 2000, backgroundStepsPerCommit: 100 };
     const bare = new FeedDriver({ config });
-    const [source, twin, copy] = [new FeedDriver({ config }), new FeedDriver({ config }), new FeedDriver()];
+    const source = new FeedDriver({ config });
+    const twin = new FeedDriver({ config });
+    const copy = new FeedDriver();
     twin.paused = () => void twin.query(["XLEN", "quorate:feed:all"]);
     const apply = (commands: readonly Words[]): readonly Reply[] => {
       twin.commit(commands);
       return source.commit(commands);
     };
     const applyAlone = (words: Words): void => {
-      const [reply, isFeed] = [apply([words])[0]!, words[0]!.startsWith("FEED.")];
+      const reply = apply([words])[0]!;
+      const isFeed = words[0]!.startsWith("FEED.");
       const expected = bare.run(...(isFeed ? ["PING"] : words));
       // Reads also see the streams.
       const isRead = source.machine.commands.get(words[0]!.toLowerCase())?.flags.includes("readonly");
@@ -120,7 +127,8 @@ it.each(Array.from({ length: SEEDS }, (_, at) => SEED + at))(
             applyAlone(each);
     };
     const unapplied: Entry[] = [];
-    let [position, lastMark] = ["0-0", ""];
+    let position = "0-0";
+    let lastMark = "";
     const follow = (): void => {
       const entries = source.feed("all", position);
       const numbers = [position, ...entries.map(({ id }) => id)].map((id) => Number(id.split("-")[1]));

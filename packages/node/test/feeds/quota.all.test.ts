@@ -168,7 +168,8 @@ class Tenant {
 
   /** Applies the commands in one commit, some of them in sessions that acknowledge no reply, and checks the result. */
   #commit(commands: readonly Words[]): void {
-    const [world, chance] = [this.#world, this.#chance];
+    const world = this.#world;
+    const chance = this.#chance;
     const payload = commands.map((words) => {
       const open = chance.once(3) ? chance.pick(this.#sessions) : undefined;
       const session = open && { id: open.id, sequence: ++open.sequence, acknowledgedUpTo: 0 };

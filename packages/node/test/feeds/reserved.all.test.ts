@@ -94,7 +94,8 @@ it("a user can trim and delete the stream of a feed, and use consumer groups", (
 it("a feed does not take the stream that SWAPDB brings from a feed with the same name", () => {
   const driver = new FeedDriver();
   const inOther = (line: string): string => `EVAL "redis.call('SELECT', 1) return redis.call(unpack(ARGV))" 0 ${line}`;
-  const [create, write] = ["FEED.CREATE f PREFIX a WHENFULL REFUSE", "SET a"];
+  const create = "FEED.CREATE f PREFIX a WHENFULL REFUSE";
+  const write = "SET a";
   // Both streams get the same last ID.
   for (const line of [create, `${write} own`, inOther(create), inOther(`${write} forged`), inOther("DEL a"), "DEL a"])
     expect(driver.cli(line)).not.toContain("(error)");
@@ -108,7 +109,7 @@ it.each([
 ])("a tenant cannot get its quota back by forging a feed with %s", (_, linesOf) => {
   const driver = shop();
   driver.cli(`FEED.CREATE f PREFIX a MAXBYTES ${2 ** 40}`);
-  for (let [round, id] = [0, 1]; round < 8; round++) {
+  for (let round = 0, id = 1; round < 8; round++) {
     const [begin, end] = linesOf(String(driver.info("f", "last-id")));
     for (const line of [`XTRIM ${STREAM} MAXLEN 0`, begin!]) driver.cli(line);
     for (let at = 0; at < 8; at++) driver.cli(`XADD ${STREAM} 0-${++id} data ${"x".repeat(4 * KIB)}`);

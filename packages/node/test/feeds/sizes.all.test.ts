@@ -34,7 +34,8 @@ const COPIES_OF_FEED: readonly Words[] = [
 ];
 
 it("a feed returns to its length limit when small entries replace large ones", { timeout: TIMEOUT_MS }, () => {
-  const [driver, length] = [newDriver(), 200];
+  const driver = newDriver();
+  const length = 200;
   driver.cli(`FEED.CREATE f PREFIX in: MAXLEN ${length}`);
   for (let at = 0; at < length; at++) driver.run("SET", "in:large", "x".repeat(MIB));
   driver.run(...smallWrites(length));
@@ -44,7 +45,9 @@ it("a feed returns to its length limit when small entries replace large ones", {
 });
 
 it("a feed gets all changes of a script that records many words and many bytes", { timeout: TIMEOUT_MS }, () => {
-  const [driver, wide, large] = [newDriver(), 15, 9];
+  const driver = newDriver();
+  const wide = 15;
+  const large = 9;
   driver.run("SET", "in:large0", "x".repeat(8 * MIB));
   driver.run(...wideEntry("in:wide0", 20_000));
   driver.cli("FEED.CREATE f PREFIX in: WHENFULL REFUSE");

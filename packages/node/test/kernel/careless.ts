@@ -16,10 +16,8 @@ const KIND = { name: "careless" };
 const DEADLINE = "careless.due";
 const ODD_CHANCE = 1 / 4;
 /** The disk would store "€" as "¬". The cache of keys has the key "a" of database 1 under the last name. */
-const [NAMES, ODD_NAMES] = [
-  ["a", "b", "¬"],
-  ["€", "a\uffff", "\u0100\u0101a"],
-];
+const NAMES = ["a", "b", "¬"];
+const ODD_NAMES = ["€", "a\uffff", "\u0100\u0101a"];
 /** A module in JavaScript can also pass a value that is no string. */
 const ODD_VALUES = ["€", "\ud800", "€".repeat(5000), 7, ["a"]] as readonly string[];
 const ODD_NUMBERS = [-0, -1, 0.5, 1.5, 2 ** 48, 2 ** 60, -(2 ** 60), Number.NaN];

@@ -36,7 +36,8 @@ const line = (text: string): Words => text.split(" ");
 
 /** Returns a script that runs `body` for a range of numbers `i`. The body can use the time to live `ms`, and the value `v`. */
 function loop(rng: Rng, body: string): Words {
-  const [from, count] = [rng.integer(200), rng.pick([2, 10, 40, 150])];
+  const from = rng.integer(200);
+  const count = rng.pick([2, 10, 40, 150]);
   const source = `local ms, v = ARGV[1], ('v'):rep(ARGV[2]) for i = ARGV[3] + 1, ARGV[3] + ARGV[4] do ${body} end`;
   return ["EVAL", source, 0, ttl(rng), count > 10 ? rng.pick([1, 200]) : rng.pick([1, 200, 5000]), from, count];
 }

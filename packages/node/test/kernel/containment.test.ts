@@ -23,7 +23,8 @@ function runWithFault(kind: string, load: Load, faultAt: number) {
     `LOCK.WAIT lock second ${9 * DUE_MS} ${9 * DUE_MS}`,
   ])
     world.must("ann", line);
-  let [calls, depth] = [0, 0];
+  let calls = 0;
+  let depth = 0;
   let isOfKind = false;
   Object.assign(Budget.prototype, {
     begin(this: Budget, ...args: Parameters<typeof begin>) {
@@ -93,12 +94,15 @@ it.each(Object.entries({ ...DEADLINE_LOADS, ...BACKGROUND_LOADS }))(
  * throws. Only the calls during the example's last command are numbered.
  */
 function runExampleWithFault(example: Example, faultAt: number) {
-  const [world, user] = [new World(), userOf(example)];
+  const world = new World();
+  const user = userOf(example);
   for (const words of example.lines.slice(0, -1)) world.all(user, [words]);
   world.passDeadlines(0);
   world.commit([]);
   const before = dataOf(world);
-  let [calls, depth, isInCommand] = [0, 0, false];
+  let calls = 0;
+  let depth = 0;
+  let isInCommand = false;
   Object.assign(Budget.prototype, {
     begin(this: Budget, ...args: Parameters<typeof begin>) {
       if (depth++ === 0) isInCommand = args[0] === "share";

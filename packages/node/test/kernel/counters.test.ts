@@ -108,7 +108,8 @@ it("a command pays for the work that it has not declared", () => {
 
 /** Finds, by binary search, the largest count for which the command from `wordsOf` succeeds. */
 function largest(driver: Driver, wordsOf: (count: number) => Words): number {
-  let [low, high] = [0, ALLOCATED_BYTES];
+  let low = 0;
+  let high = ALLOCATED_BYTES;
   while (high - low > 1) {
     const middle = (low + high) >> 1;
     if (driver.run(...wordsOf(middle)).kind === "error") high = middle;
@@ -244,7 +245,8 @@ it("the counters stop a loop of PFCOUNT of a missing key, but do not raise the c
 
 describe("the counts", () => {
   it("are equal after a restart, beside queries, on another platform and at each step limit, and raise the cost of no example", () => {
-    const [steady, store] = [new World(), new MemoryStore()];
+    const steady = new World();
+    const store = new MemoryStore();
     const raised: string[] = [];
     steady.machine.observer.costRaised = () => raised.push(steady.machine.lastWork.kind);
     const start = (): World => new World({}, store, false, PORTABLE_MODULES);

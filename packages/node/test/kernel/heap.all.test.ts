@@ -23,7 +23,8 @@ it("the worst inputs of all families and kinds fit into a fixed heap", async () 
     stdio: ["ignore", "pipe", "pipe"],
   });
   atEnd(() => void child.kill("SIGKILL"));
-  let [inputs, errors] = ["", ""];
+  let inputs = "";
+  let errors = "";
   child.stdout.on("data", (data) => (inputs += data));
   child.stderr.on("data", (data) => (errors += data));
   await once(child, "close");

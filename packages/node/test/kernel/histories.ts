@@ -129,7 +129,9 @@ export function compareHistories(seed: number, commits = COMMITS): Compared {
   const cluster = isByzantine ? clusterOf(4, 1) : clusterOf(3);
   const options = { cluster, config: tightConfig(rng), digestsCounts: true, modules: [redisModule, ...MODULES] };
   const replicas = ["one", "other"].map((name) => new Restarting(options, rng.fork(name), { read: drawRead, users }));
-  const [wallet, log, postponed] = [new Wallet(1), [] as Commit[], new Set<number>()];
+  const wallet = new Wallet(1);
+  const log = [] as Commit[];
+  const postponed = new Set<number>();
   const counts: Record<string, number> = { seeds: 1, commands: 0, "commands that succeeded": 0 };
 
   function drawCommands(): readonly Uint8Array[] {
@@ -152,7 +154,7 @@ export function compareHistories(seed: number, commits = COMMITS): Compared {
   const haveEqualDigests = (): boolean => replicas[0]!.machine.digest === replicas[1]!.machine.digest;
   const failure = (text: string): Compared => ({ counts, problems: [`seed ${seed}: ${text} by commit ${log.length}`] });
 
-  for (let [index, time] = [1, 1_000_000]; index <= commits; index++, time += rng.pick([0, 1, 1, 3, 20, 90, 700])) {
+  for (let index = 1, time = 1_000_000; index <= commits; index++, time += rng.pick([0, 1, 1, 3, 20, 90, 700])) {
     const setup = isByzantine ? undefined : USERS[index - 1];
     const groups = Array.from({ length: setup === undefined ? rng.pick([0, 1, 1, 1, 2, 2]) : 1 }, (_, author) => {
       const commands =

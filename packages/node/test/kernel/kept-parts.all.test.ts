@@ -117,7 +117,8 @@ it("a script that reads short parts of long strings leaves none of them in memor
 });
 
 it("a command keeps one copy of a small record, even if the cache drops the record between its reads", () => {
-  const [reads, recordBytes] = [20_000, 4090];
+  const reads = 20_000;
+  const recordBytes = 4090;
   const driver = new Driver({ store: new OffHeapStore(), cacheBytes: 256 * 1024 });
   for (let key = 0; key < 100; key++) driver.run("SET", String(key), "x".repeat(recordBytes));
   driver.machine.flush();
@@ -146,7 +147,8 @@ function heapGrowthDuring(driver: Driver, code: string): number {
 }
 
 it.each(["TRIM", "REFUSE"])("a feed with WHENFULL %s keeps no record that a command has overwritten", (whenFull) => {
-  const [writes, recordBytes] = [10_000, 1800];
+  const writes = 10_000;
+  const recordBytes = 1800;
   const driver = new Driver();
   expect(driver.cli(`FEED.CREATE feed PREFIX hash WHENFULL ${whenFull}`)).toBe("OK");
   driver.run("HSET", "hash", "neighbour", "x".repeat(recordBytes));
@@ -155,7 +157,8 @@ it.each(["TRIM", "REFUSE"])("a feed with WHENFULL %s keeps no record that a comm
 });
 
 it.each([2, 13])("a feed keeps little more than the bytes of many words of %i bytes", (wordBytes) => {
-  const [renames, elements] = [100, 2048];
+  const renames = 100;
+  const elements = 2048;
   const driver = new Driver();
   expect(driver.cli("FEED.CREATE feed PREFIX list WHENFULL REFUSE")).toBe("OK");
   driver.run("RPUSH", "list0", ...Array<string>(elements).fill("x".repeat(wordBytes)));

@@ -72,7 +72,8 @@ describe("a replica that is behind", () => {
   it.each(Object.keys(CASES))("neither reads nor writes for a client that %s shuts out", async (name) => {
     const { before, change, token } = CASES[name]!;
     const { connect, etcd, log, post, read, replica } = await open(before);
-    const [etcdClient, large] = [await TestClient.connect(etcd), "x".repeat(replica.genesis.limits.payloadBytesMax)];
+    const etcdClient = await TestClient.connect(etcd);
+    const large = "x".repeat(replica.genesis.limits.payloadBytesMax);
     replica.hold();
     for (const line of [...change, `SET secret ${SECRET}`, `ETCD.PUT secret ${SECRET}`]) void log(line);
     const commands = [
@@ -81,7 +82,8 @@ describe("a replica that is behind", () => {
       ["SET", "stolen", large],
     ];
     const clients = await Promise.all(commands.map(() => connect(token)));
-    const [reads, writes] = [replica.reads.length, replica.submissions.length];
+    const reads = replica.reads.length;
+    const writes = replica.submissions.length;
     const answers = [
       ...commands.map((words, at) => clients[at]!.run(...words)),
       ...commands.slice(0, 2).map((words) => post(token, words)),
@@ -118,7 +120,8 @@ describe("a replica that is behind", () => {
     const { connect, log, replica } = await open([ROOT, ANN, "USER.SET web"]);
     replica.hold();
     for (const line of CASES["a revoked token"]!.change) void log(line);
-    const [client, writes] = [await connect(OLD), replica.submissions.length];
+    const client = await connect(OLD);
+    const writes = replica.submissions.length;
     const answer = client.run(...words);
     await waitUntil(() => replica.submissions.length > writes);
     replica.release();

@@ -166,7 +166,8 @@ function derivedLoad(kind: string): readonly [string, Load][] {
   // Each attempt needs a new machine. So if the kind is named after a family, only that family is searched.
   const ofFamily = ofModule.filter(({ command }) => kind === `${module}.${command.family}`);
   const example = (ofFamily.length > 0 ? ofFamily : ofModule).find(({ lines }) => {
-    const [world, kinds] = [new World(), new Set<string>()];
+    const world = new World();
+    const kinds = new Set<string>();
     world.machine.observer.begun = (_, begun) => void kinds.add(begun);
     world.all("mallory", lines);
     world.passDeadlines(DUE_MS);

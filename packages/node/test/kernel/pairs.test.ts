@@ -113,11 +113,9 @@ it("two writes of a large collection in one commit leave no record after a flush
     grown(lines.slice(0, -1), 1).some((words, at) => words !== lines[at]);
   const firsts = writes.filter((each) => isOfCollection(each) && keysOfLast(each).length === 1);
   for (const first of sample(firsts, scaled({ small: 100, all: 1, long: 1 }))) {
-    const [world, key, last] = [
-      new World({ backgroundStepsPerCommit: 400 }),
-      keysOfLast(first)[0]!,
-      first.lines.at(-1)!,
-    ];
+    const world = new World({ backgroundStepsPerCommit: 400 });
+    const key = keysOfLast(first)[0]!;
+    const last = first.lines.at(-1)!;
     // Only a command that takes the collection as its source matters.
     const seconds = movers.flatMap((mover) =>
       keysOfLast(mover).flatMap((source) => {

@@ -12,7 +12,8 @@ const DAY_MS = 24 * 3_600_000;
 
 /** Applies these commands in one commit that skips the first one, and returns their replies. */
 function skipFirst(driver: Driver, ...lines: string[]): readonly string[] {
-  let [replies, units] = [[] as string[], 0];
+  let replies = [] as string[];
+  let units = 0;
   const apply = () => (replies = driver.commit(lines.map((line) => line.split(" "))).map((reply) => printReply(reply)));
   skipping(driver, () => units++ === 0, apply);
   return replies;
@@ -96,7 +97,8 @@ describe("a skipped command", () => {
       printReply(driver.apply([encoded(["INCR", "n"], { session: { id, sequence, acknowledgedUpTo: 0 } })])[0]!),
       driver.cli(`ONCE ${sequence} INCR n`),
     ];
-    const [stored, refused] = [send(1), [expect.stringMatching(REFUSED), expect.stringMatching(REFUSED)]];
+    const stored = send(1);
+    const refused = [expect.stringMatching(REFUSED), expect.stringMatching(REFUSED)];
     expect(skipFirst(driver, "ONCE 1 INCR n")).toEqual(["(integer) 2"]);
     expect([send(1), send(2)]).toEqual([stored, refused]);
     expect(driver.cli("WORK.DROP 1")).toMatch(/retry it/);

@@ -20,7 +20,8 @@ function applySkipping(
   lines: readonly string[] = [],
   fields = {},
 ): readonly string[] {
-  const [index, { time }] = [world.machine.index + 1, world];
+  const index = world.machine.index + 1;
+  const { time } = world;
   const payload = lines.map((line) => encoded(line.split(" "), { user, ...fields }));
   const { replies } = world.machine.apply({ index, time, chainDigest: "", skips }, [
     { author: 0, timestamp: time, payload },
@@ -164,7 +165,8 @@ describe("a suspended user", () => {
 it("a module begins after a restore, even if the backup has its suspension", () => {
   let begun = 0;
   const modules = [{ name: "hooks", families: [], begin: () => void begun++ }];
-  const [old, store] = [new Driver({ modules }), new MemoryStore()];
+  const old = new Driver({ modules });
+  const store = new MemoryStore();
   skipKind(old, "hooks.begin", () => old.commit([]));
   expect([begun, old.machine.stats.suspended]).toEqual([0, 1]);
   restoreAsNew(store, fastDigester, old.machine.snapshot().pieces);
@@ -175,7 +177,8 @@ it("a module begins after a restore, even if the backup has its suspension", () 
 it("each acknowledged timer and vote has run once after the retry, whichever work was skipped", () => {
   const users = ["root", "ann", "eve", "mallory"];
   for (let run = 0; run < scaled({ small: 5, all: 20, long: 1000 }); run++) {
-    const [world, rng] = [new World(), createRng(1000 * SEED + run)];
+    const world = new World();
+    const rng = createRng(1000 * SEED + run);
     for (const user of users) {
       world.must("root", `USER.SET for-${user} +@all${{ ann: " TENANT shop", eve: " TENANT noisy" }[user] ?? ""}`);
       world.must(user, `PANEL.SET of-${user} VOTERS for-${user}`);
@@ -183,13 +186,16 @@ it("each acknowledged timer and vote has run once after the retry, whichever wor
     const votes: { user: string; key: string; id: string }[] = [];
     const cast = (): void => {
       const { id, key, user } = rng.pick(votes.slice(-8));
-      const [mustWait, before] = [isSuspended(world, user), world.read(user, "GET", key)];
+      const mustWait = isSuspended(world, user);
+      const before = world.read(user, "GET", key);
       world.as(`for-${user}`, `VOTE.CAST ${id} for-${user} ${rng.pick(["yes", "no"])}`);
       if (mustWait) expect(world.read(user, "GET", key), `${key} of the suspended ${user}`).toBe(before);
     };
     const sent: { user: string; key: string; isAcknowledged: boolean }[] = [];
     const act = (): void => {
-      const [user, key, ms] = [rng.pick(users), world.newName(), 1 + rng.integer(20_000)];
+      const user = rng.pick(users);
+      const key = world.newName();
+      const ms = 1 + rng.integer(20_000);
       const line = rng.pick([
         `TIMER.SET ${key} ${ms} INCR ${key}`,
         `VOTE.OPEN of-${user} ${key} ${ms} THEN 2 INCR ${key} ELSE 2 INCR ${key}`,

@@ -70,7 +70,9 @@ it.each([
   ["a feed", "PING", "redis.call('FEED.CREATE', 'f', 'PREFIX', 'b')", "redis.call('FEED.DROP', 'f')"],
   ["the feed for replicas of Redis", "SYNC.OPEN 7f", "", ""],
 ])("the step limit bounds the large records that %s loads for one command", (_, setup, before, after) => {
-  const [store, elementBytes, stepsPerCommand] = [new OffHeapStore(), 1_000_000, 50_000];
+  const store = new OffHeapStore();
+  const elementBytes = 1_000_000;
+  const stepsPerCommand = 50_000;
   const limits = { readBytesPerCommit: 2 * elementBytes, recordBytesPerCommand: 4 * elementBytes, stepsPerCommand };
   const world = new World(limits, store);
   for (let list = 1; list <= 4; list++) world.all("mallory", [["RPUSH", `a${list}`, "x".repeat(elementBytes)]]);
@@ -84,7 +86,9 @@ it.each([
 
 // Each command of a hook gets a new read limit.
 it("the commands of a hook do not load large records again and again", () => {
-  const [store, nameBytes, events] = [new OffHeapStore(), 500_000, 100];
+  const store = new OffHeapStore();
+  const nameBytes = 500_000;
+  const events = 100;
   const world = new World({ readBytesPerCommit: 3 * nameBytes }, store);
   for (const stream of "abcd") {
     // The common prefix of the names makes the root of the stream large.
@@ -100,7 +104,9 @@ it("the commands of a hook do not load large records again and again", () => {
 });
 
 it("the build of an index spreads the reads of large hashes over several commits", () => {
-  const [store, valueBytes, hashes] = [new OffHeapStore(), 1_000_000, 16];
+  const store = new OffHeapStore();
+  const valueBytes = 1_000_000;
+  const hashes = 16;
   const world = new World({ writtenBytesPerCommit: valueBytes, stepsPerCommit: 100_000 }, store);
   for (let hash = 0; hash < hashes; hash++)
     world.all("mallory", [["HSET", `h${hash}`, "blob", "x".repeat(valueBytes)]]);

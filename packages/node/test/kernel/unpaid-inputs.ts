@@ -18,7 +18,8 @@ const inLoop = (words: Words): Words => script("for i = 1, 30 do redis.pcall(unp
 const isText = (word: string): boolean => !/^(-?\d*|[A-Z.]+)$/.test(word);
 
 function* longWordWithManyElements({ lines }: Example): Generator<readonly Words[]> {
-  const [setup, last] = [grown(lines.slice(0, -1), ELEMENTS), lines.at(-1)!];
+  const setup = grown(lines.slice(0, -1), ELEMENTS);
+  const last = lines.at(-1)!;
   if (setup.every((words) => words.length < ELEMENTS)) return;
   for (const [at, word] of last.entries())
     if (at > 1 && isText(word))
@@ -30,7 +31,8 @@ function* longWordWithManyElements({ lines }: Example): Generator<readonly Words
  * very long.
  */
 function withLongValues({ command, lines }: Example): readonly (readonly Words[])[] {
-  const [setup, keys] = [lines.slice(0, -1), keysOf(command.keys, lines.at(-1)!)];
+  const setup = lines.slice(0, -1);
+  const keys = keysOf(command.keys, lines.at(-1)!);
   const values = new Set(
     setup.flatMap((words) => words.slice(2)).filter((word) => isText(word) && !keys.includes(word)),
   );

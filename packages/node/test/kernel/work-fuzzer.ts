@@ -6,7 +6,9 @@ import { type Input, problemOf, ratiosOf, workOf } from "./work.ts";
 import { World } from "./world.ts";
 
 const STEPS_MAX = 10_000;
-const [BYTES_MAX, WORDS_MAX, LINES_MAX] = [120_000, 3000, 400];
+const BYTES_MAX = 120_000;
+const WORDS_MAX = 3000;
+const LINES_MAX = 400;
 /**
  * The number of fuzzed inputs that run on the same state machine before a new one is created. They share it because creating a
  * state machine takes longer than running most inputs.
@@ -69,7 +71,9 @@ class Mutator {
     const row = this.below(2) === 0 ? lines.length - 1 : this.below(lines.length);
     const words = lines[row]!;
     const at = 1 + this.below(Math.max(1, words.length - 1));
-    const [word, count, isHeads] = [words[at] ?? "", this.pick([2, 3, 10, 30, 100, 300, 1000]), this.below(2) === 0];
+    const word = words[at] ?? "";
+    const count = this.pick([2, 3, 10, 30, 100, 300, 1000]);
+    const isHeads = this.below(2) === 0;
     const replace = (other: string) =>
       isHeads ? withWord(lines, word, other) : lines.with(row, words.toSpliced(at, 1, other));
     const makeWordLong = () =>
@@ -180,7 +184,8 @@ export function fuzzWork(seed: number, mutations: number): Fuzzed {
     string,
     { readonly input: Input; readonly ratio: number; readonly problem: string | undefined }
   >();
-  let [world, inputs] = [undefined as World | undefined, 0];
+  let world = undefined as World | undefined;
+  let inputs = 0;
 
   function run(input: Input): void {
     if (inputs++ % INPUTS_PER_WORLD === 0 || world === undefined) world = new World();

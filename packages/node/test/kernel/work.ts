@@ -93,11 +93,9 @@ const bytesIn = (words: Words): number => words.reduce((sum, word) => sum + word
 
 /** Adds to `touched` what the batch and the store touch from now on. Returns a function that ends this. */
 function countTouched(touched: Touched): () => void {
-  const [{ get, range }, { read }, { chargeDiskRead }] = [
-    MemoryStore.prototype,
-    RangeReader.prototype,
-    Budget.prototype,
-  ];
+  const { get, range } = MemoryStore.prototype;
+  const { read } = RangeReader.prototype;
+  const { chargeDiskRead } = Budget.prototype;
   MemoryStore.prototype.get = function (key) {
     const value = get.call(this, key);
     touched.entries++;
@@ -146,7 +144,8 @@ export function workOf(
   setupStepsMax = 1_000_000,
 ): Work {
   if (SITES.length === 0) throw new Error("the kernel is not counted; bundle this program with countedKernelOptions()");
-  const [setup, commands] = [lines.slice(0, -(measured ?? 1)), lines.slice(-(measured ?? 1))];
+  const setup = lines.slice(0, -(measured ?? 1));
+  const commands = lines.slice(-(measured ?? 1));
   const price = commands.reduce(
     (sum, words) => sum + FREE_STEPS + 2 * words.length + bytesIn(words) / BYTES_PER_STEP,
     0,
@@ -161,7 +160,8 @@ export function workOf(
     defect: undefined as string | undefined,
   };
   let endCounting: (() => void) | undefined;
-  const [{ step }, { end }] = [Budget.prototype, Tally.prototype];
+  const { step } = Budget.prototype;
+  const { end } = Tally.prototype;
   world.machine.observer.defect = (name, _, error) => void (work.defect ??= `${name}: ${error}`);
   try {
     reset(2 ** 31);

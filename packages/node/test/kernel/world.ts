@@ -52,7 +52,8 @@ const armToken: CommandDefinition = {
   arity: 3,
   examples: [{ run: "ARM.TOKEN root hash", reply: "OK" }],
   run(context, [name, hash]) {
-    const [records, user] = [context.records({ name: "etcd.tokens", hasOwners: true }), context.access.readUser(name!)];
+    const records = context.records({ name: "etcd.tokens", hasOwners: true });
+    const user = context.access.readUser(name!);
     if (user === undefined || hash!.length > 64) return OK;
     records.put(hash!, "token", user.id, user.tenant);
     records.setDeadline("etcd.token", hash!, context.time + DUE_MS, user.id);

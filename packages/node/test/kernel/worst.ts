@@ -13,7 +13,8 @@ export function inputsOf(
   { lines }: Example,
   { valueBytesMax }: Pick<MachineConfig, "valueBytesMax">,
 ): readonly Input[] {
-  const [setup, last] = [lines.slice(0, -1), lines.at(-1)!];
+  const setup = lines.slice(0, -1);
+  const last = lines.at(-1)!;
   const large = grown(setup, ELEMENTS);
   const words = [...new Set(lines.flatMap((each) => each.slice(1)))];
   const isNumber = (word: string): boolean => /^-?\d+$/.test(word);

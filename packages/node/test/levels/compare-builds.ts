@@ -42,7 +42,8 @@ export async function programOfPackage(folder: string): Promise<string> {
 
 export async function applyWith(program: string, input: Input): Promise<Output> {
   const folder = mkdtempSync(join(tmpdir(), "quorate-logs-"));
-  const [from, to] = [join(folder, "input"), join(folder, "output")];
+  const from = join(folder, "input");
+  const to = join(folder, "output");
   try {
     writeFileSync(from, serialize(input));
     await promisify(execFile)(process.execPath, [program, from, to]);
@@ -55,7 +56,8 @@ export async function applyWith(program: string, input: Input): Promise<Output> 
 /** Describes the first difference in each log. Later differences of a log may only follow from the first one. */
 export function differencesOf({ logs }: Input, previous: Output, present: Output): readonly string[] {
   return logs.flatMap(({ commits, name }, log) => {
-    const [before, now] = [previous.results[log]!, present.results[log]!];
+    const before = previous.results[log]!;
+    const now = present.results[log]!;
     const at = before.findIndex((line, commit) => line !== now[commit]);
     if (at < 0) return [];
     return `${name}, commit ${at + 1}: ${JSON.stringify(commits[at]!.text)}\n  previous build: ${before[at]}\n  this build:     ${now[at]}`;

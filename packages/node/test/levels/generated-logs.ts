@@ -31,7 +31,8 @@ function submitted(lines: readonly Words[]): readonly Words[] {
 
 /** Returns the logs of a seed. Every third seed is in Byzantine mode. */
 export function logsOf(seed: number): readonly Log[] {
-  const [chance, rng] = [new Chance(seed), createRng(`builds ${seed}`)];
+  const chance = new Chance(seed);
+  const rng = createRng(`builds ${seed}`);
   const { first } = seed % 3 === 0 ? clusterOf(4, 1) : clusterOf(3);
   const logOf = (name: string, lines: readonly Words[], config: Log["config"] = FEW_STEPS): Log => {
     let time = 1_000_000;

@@ -85,7 +85,8 @@ async function keep(mode: (typeof MODES)[number], scratch: string, folder: strin
     members: membersOf(3 + byzantine),
     fault: { crash: 1 - byzantine, byzantine },
   });
-  const [hub, kept] = [createMemoryHub(), join(scratch, mode)];
+  const hub = createMemoryHub();
+  const kept = join(scratch, mode);
   const directories = genesis.members.map(({ name }, at) => (at === 0 ? join(kept, "data") : `${kept}-${name}`));
   for (const directory of directories) await newDataDirectory({ directory, genesis });
   const replicas = await Promise.all(directories.map((directory, at) => openMember(at, hub, { genesis, directory })));

@@ -70,7 +70,8 @@ describe.each(Array.from({ length: LEVEL_MAX }, (_, at) => at + 1))("level %i", 
     if (isSupported)
       it("the kept log gives the kept digest, and a replica starts with the kept directory", async () => {
         const { digest, folder, replies } = unpacked();
-        const [genesis, directory] = [readGenesis(read(mode, "genesis.json"), "genesis.json"), join(folder, "data")];
+        const genesis = readGenesis(read(mode, "genesis.json"), "genesis.json");
+        const directory = join(folder, "data");
         expect(await digestsOf(genesis, directory), NEEDS_LEVEL).toEqual([digest, digest]);
         const replica = await openMember(0, createMemoryHub(), { genesis, directory });
         atEnd(() => replica.close());
@@ -80,7 +81,8 @@ describe.each(Array.from({ length: LEVEL_MAX }, (_, at) => at + 1))("level %i", 
 
     it("a cluster starts with the kept backup, at that level or at the lowest supported one", async () => {
       const { folder, replies } = unpacked();
-      const [initialState, directory] = [join(folder, "backup"), join(folder, "restored")];
+      const initialState = join(folder, "backup");
+      const directory = join(folder, "restored");
       const { facts, hash } = await checkBackup(initialState);
       const genesis = newGenesis(
         { members: membersOf(1), fault: { crash: 0, byzantine: 0 }, services: facts.services },

@@ -12,7 +12,9 @@ import { redisModule } from "@quorate/redis/module";
 
 const VERSION = "\x02";
 const before = new Map(redisModule.families.flatMap(({ commands }) => commands.map((each) => [each.name, each])));
-const [set, get, ping] = [before.get("SET")!, before.get("GET")!, before.get("PING")!];
+const set = before.get("SET")!;
+const get = before.get("GET")!;
+const ping = before.get("PING")!;
 
 const commands: readonly CommandDefinition[] = [
   {

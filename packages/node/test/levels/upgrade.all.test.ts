@@ -16,7 +16,8 @@ import { run } from "../cli/run.ts";
 import { bundleNextBuild } from "./bundle-next-build.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
-const [OLD, NEW] = [LEVEL_MAX, LEVEL_MAX + 1];
+const OLD = LEVEL_MAX;
+const NEW = LEVEL_MAX + 1;
 
 let next: string;
 beforeAll(async () => {
@@ -151,7 +152,8 @@ it("a cluster is upgraded, rolled back and raised under load, and no client sees
 
 it("the earlier build stops at a raise that it has missed, and refuses to join, restore and recover", async () => {
   const cluster = await startProcessCluster();
-  const [url, directory] = [cluster.httpUrl(0), temporaryDirectory("upgrade")];
+  const url = cluster.httpUrl(0);
+  const directory = temporaryDirectory("upgrade");
   for (const replica of [0, 1, 2]) await install(cluster, replica, next);
   await cluster.stop(2);
   expect((await run("level", "raise", "--force", "--url", url)).code).toBe(0);
@@ -183,7 +185,8 @@ it("the earlier build stops at a raise that it has missed, and refuses to join, 
 
 it("an upgraded observer is ready before the raise, and one of the earlier build makes the raise need --force", async () => {
   const cluster = await startProcessCluster({ replicas: 1 });
-  const [url, observer] = [cluster.httpUrl(0), await cluster.add("OBSERVER")];
+  const url = cluster.httpUrl(0);
+  const observer = await cluster.add("OBSERVER");
   await install(cluster, 0, next);
   expect(await run("level", "raise", "--url", url)).toMatchObject({
     code: 1,

@@ -119,7 +119,8 @@ describe("scheduled backups", () => {
 
 describe("join.restore", () => {
   it("forms no empty cluster if the first initial member lacks the setting, and warns if a cluster exists", async () => {
-    const [old, cluster] = [await formed("a"), await createInitialMembers({ initialMembers: "ab", inProcess: true })];
+    const old = await formed("a");
+    const cluster = await createInitialMembers({ initialMembers: "ab", inProcess: true });
     const restore = ["--join-restore", old.path("backup")];
     await old.ask("a", "backup", old.path("backup"));
     cluster.start("a");
@@ -156,8 +157,10 @@ describe("join.restore", () => {
 });
 
 it("with a key, each command refuses a plain backup until the operator has encrypted it on purpose", async () => {
-  const [old, cluster] = [await formed("a"), await createInitialMembers({ initialMembers: "a", inProcess: true })];
-  const [backup, key] = [old.path("backup"), ["--encryption-file", old.path("data.key")]];
+  const old = await formed("a");
+  const cluster = await createInitialMembers({ initialMembers: "a", inProcess: true });
+  const backup = old.path("backup");
+  const key = ["--encryption-file", old.path("data.key")];
   await old.ask("a", "backup", backup);
   await old.end("a");
   await run("encryption", "key", key[1]!);
@@ -179,7 +182,8 @@ it("with a key, each command refuses a plain backup until the operator has encry
 });
 
 it("initial members with encryption restore a backup, replace a volume and add a member without writing plain text", async () => {
-  const [old, cluster] = [await formed("a"), await createInitialMembers({ inProcess: true })];
+  const old = await formed("a");
+  const cluster = await createInitialMembers({ inProcess: true });
   await old.ask("a", "call", "SET", "k", "swordfish");
   await old.ask("a", "backup", old.path("backup"));
   await old.end("a");

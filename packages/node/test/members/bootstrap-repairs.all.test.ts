@@ -21,7 +21,8 @@ describe("replicas with a join secret", () => {
   });
 
   it("name an unreadable key and a volume of another cluster, and delete nothing", async () => {
-    const [cluster, other] = [await formed("ab"), await formed("a")];
+    const cluster = await formed("ab");
+    const other = await formed("a");
     await Promise.all([cluster.end("b"), other.end("a")]);
     const key = cluster.path("b", "key.pem");
     const pem = readFileSync(key);
@@ -55,7 +56,8 @@ describe("replicas with a join secret", () => {
   });
 
   it("name a volume of another cluster that has a quorum by itself", async () => {
-    const [cluster, other] = [await formed("ab"), await formed("a")];
+    const cluster = await formed("ab");
+    const other = await formed("a");
     await Promise.all([cluster.end("a"), other.end("a")]);
     cluster.lose("a");
     cpSync(other.path("a"), cluster.path("a"), { recursive: true });

@@ -25,7 +25,8 @@ describe("an observer", () => {
     const cluster = await startCluster();
     const observer = cluster.replica(await cluster.addObserver());
     const errors: string[] = [];
-    let [isWriting, count] = [true, 0];
+    let isWriting = true;
+    let count = 0;
     const writers = Array.from({ length: 8 }, async () => {
       while (isWriting) {
         const outcome = await tryCall(observer, ["INCR", "n"]);
@@ -64,7 +65,8 @@ describe("an observer", () => {
     let value = "v";
     const modules = [defineModule({ name: "local", commands: { write: (state) => void state.set("k", value) } })];
     const cluster = await startCluster({ replicas: 1, clock, modules });
-    const [member, index] = [cluster.replica(0), await cluster.addObserver()];
+    const member = cluster.replica(0);
+    const index = await cluster.addObserver();
     await cluster.stop(index);
     await call(member, "SET", "k", "v");
     await call(member, "LOCAL.WRITE");

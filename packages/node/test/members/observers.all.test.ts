@@ -48,7 +48,8 @@ describe("observers", () => {
       logger: log,
       wrapTransport: (transport, index) => (index === 3 ? forging(transport) : transport),
     });
-    const [feeders, fed]: [number[], number[]] = [[], []];
+    const feeders: number[] = [];
+    const fed: number[] = [];
     while (feeders.length < FEEDERS!) feeders.push(await cluster.addObserver());
     // Only the first one depends on the feeder that forges.
     while (fed.length < FED!)
@@ -140,7 +141,8 @@ describe("observers", () => {
 });
 
 it("docs/observers.md shows the real output, with replicas that have real links", async () => {
-  const [directory, offset] = [temporaryDirectory("observers"), await freeOffset(4)];
+  const directory = temporaryDirectory("observers");
+  const offset = await freeOffset(4);
   const replicas = new Map<string, Run>();
   const launch = async (name: string, ...argv: readonly string[]): Promise<void> => {
     const replica = start(argv);

@@ -4,7 +4,9 @@ import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { Writers } from "@quorate/test-kit/writers";
 import { expect, it } from "vitest";
 
-const [KILLED, NEXT, SPARE] = [2, 0, 3];
+const KILLED = 2;
+const NEXT = 0;
+const SPARE = 3;
 
 it("a spare replaces a killed member, which returns as the spare and replaces the next dead member", async () => {
   const cluster = await startProcessCluster();

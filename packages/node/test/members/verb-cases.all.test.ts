@@ -30,7 +30,8 @@ async function stop(replica: Run): Promise<void> {
 
 /** Creates and starts a cluster whose only member is `a`. The ports that follow its own ports are free for further replicas. */
 async function startOne(...flags: readonly string[]) {
-  const [directory, offset] = [temporaryDirectory("verbs"), await freeOffset(4)];
+  const directory = temporaryDirectory("verbs");
+  const offset = await freeOffset(4);
   await run("init", "--members", `a=127.0.0.1:${9_001 + offset}`, "--dir", directory);
   const config = join(directory, "a", "quorate.yaml");
   const servers = ["--redis-listen", "off", "--http-listen", `127.0.0.1:${8_001 + offset}`];
@@ -69,7 +70,8 @@ describe("quorate join", () => {
     await run("call", "--url", urlOf(1), "SET", "k", "v");
     const token = await invite("add", "b");
     expect((await member("list")).stdout).toMatch(/^ {2}b +invited until/m);
-    const [folder, progress] = [join(directory, "b"), join(directory, "b", "join.json")];
+    const folder = join(directory, "b");
+    const progress = join(directory, "b", "join.json");
 
     const taken = await run("join", token, "--dir", folder, "--http-listen", `127.0.0.1:${8_001 + offset}`);
     expect(taken).toMatchObject({ code: 1, stderr: expect.stringContaining("EADDRINUSE") });
@@ -134,7 +136,8 @@ describe("quorate join", () => {
       }
       return answer;
     };
-    const [host, ignore] = ["127.0.0.1", () => undefined];
+    const host = "127.0.0.1";
+    const ignore = () => undefined;
     const { clusterId } = JSON.parse(readFileSync(join(directory, "a", "genesis.json"), "utf8"));
     const cluster = { clusterId, genesisHash };
     const thief = createTlsTransport({ cluster, boot: 1, listen: { host, port: 0 }, addresses: () => new Map() });
@@ -210,7 +213,8 @@ it("quorate member refuses a change with its reason, and changes nothing", async
 
 it("quorate key rotate continues with the key that an interrupted run has left", async () => {
   const { a, config, directory, list, startA, urlOf } = await startOne();
-  const [key, next] = [join(directory, "a", "key.pem"), join(directory, "a", "key.pem.next")];
+  const key = join(directory, "a", "key.pem");
+  const next = join(directory, "a", "key.pem.next");
   const rotate = async () =>
     JSON.parse((await run("key", "rotate", "--config", config, "--url", urlOf(1), "--json")).stdout);
   writeFileSync(`${next}.draft`, "half of a key");

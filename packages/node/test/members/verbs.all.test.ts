@@ -179,7 +179,8 @@ const MACHINES = ["laptop", "a", "b", "c", "spare"];
 it.skipIf(namespacesProblem() !== undefined)("the commands of docs/members.md print what the page shows", async () => {
   const network = inNamespaces(MACHINES.length);
   atEnd(() => network.remove());
-  const [root, quorate] = [temporaryDirectory("machines"), await quorateCommand()];
+  const root = temporaryDirectory("machines");
+  const quorate = await quorateCommand();
   for (const machine of MACHINES) mkdirSync(join(root, machine));
   const page = readFileSync(new URL("../../../../docs/members.md", import.meta.url), "utf8").replace(
     /10\.0\.0\.(\d)/g,

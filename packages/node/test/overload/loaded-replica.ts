@@ -36,7 +36,8 @@ export interface RunningLoad {
 }
 
 export async function startLoadedReplica(members: number, keys: number): Promise<LoadedReplica> {
-  const [cwd, free] = [temporaryDirectory("overload"), await freePorts(4 * members)];
+  const cwd = temporaryDirectory("overload");
+  const free = await freePorts(4 * members);
   const ports = times(members, (at): Ports => {
     const first = free[4 * at]!;
     return { peers: first, redis: first + 1, http: first + 2, etcd: first + 3 };

@@ -304,7 +304,8 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
   "resp/user/pinned-buffers": () =>
     visits(50, async (dial) => {
       // Short reads of all connections share the slabs of a pool, and each unfinished word can keep one of them.
-      const [slow, busy] = [await respUser(dial), await respUser(dial)];
+      const slow = await respUser(dial);
+      const busy = await respUser(dial);
       await send(slow, "*500000\r\n");
       for (let at = 0; at < 2000; at++) {
         await send(slow, "$1\r\nx\r\n");
@@ -313,7 +314,8 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
     }),
   "resp/user/long-names": () =>
     visits(1200, async (dial) => {
-      const [socket, name] = [await respUser(dial), "x".repeat(MIB - KIB)];
+      const socket = await respUser(dial);
+      const name = "x".repeat(MIB - KIB);
       await exchange(socket, command("CLIENT", "SETNAME", name));
       await exchange(socket, command("WATCH", name));
     }),

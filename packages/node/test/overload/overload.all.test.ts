@@ -10,7 +10,8 @@ import { Dialer, KIB, MIB } from "./wire.ts";
 
 /** The memory limit of the Helm chart. */
 const MEMORY_MIB = 2048;
-const [WAIT_MS, CONNECT_MS] = [1000, 3000];
+const WAIT_MS = 1000;
+const CONNECT_MS = 3000;
 /** Connections are accepted in their order, so a new client waits for the handshakes of this load. */
 const DELAYS_HANDSHAKES = "resp/accident/reconnects";
 const MEMBERS = scaled({ small: 1, all: 1, long: 3 });
@@ -113,7 +114,8 @@ describe.runIf(process.platform === "linux")("a replica", () => {
     const replica = await startLoadedReplica(MEMBERS, together.keys);
     const endsAt = performance.now() + together.ms;
     const stop = await observeConnected("resp", replica);
-    let [mib, loads] = [0, 0];
+    let mib = 0;
+    let loads = 0;
     const loadPort = async (pattern: RegExp): Promise<void> => {
       const own = together.names.filter((name) => pattern.test(name));
       for (let at = 0; at < own.length || performance.now() < endsAt; at++, loads++)

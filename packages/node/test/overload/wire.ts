@@ -185,7 +185,8 @@ export class Dialer {
     const open: Grpc["open"] = (method) => session.request({ ...grpcHeaders(method), token }).on("error", ignore);
     const call: Grpc["call"] = async (method, ...fields) => {
       const stream = open(method).end(grpcMessage(...fields));
-      const [chunks, status]: [Buffer[], Record<string, string>] = [[], {}];
+      const chunks: Buffer[] = [];
+      const status: Record<string, string> = {};
       for (const event of ["response", "trailers"]) stream.on(event, (headers) => Object.assign(status, headers));
       stream.on("data", (chunk: Buffer) => chunks.push(chunk));
       await once(stream, "close");

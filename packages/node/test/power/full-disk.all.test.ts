@@ -133,7 +133,8 @@ it("a member without space for a snapshot keeps running, and fetches the snapsho
 });
 
 it("a source closes its snapshot before the replaced entries fill its disk", async () => {
-  let [isStalled, expired] = [true, 0];
+  let isStalled = true;
+  let expired = 0;
   const { cluster, room } = await open({
     limits: SHORT_LOG,
     absenceBytesMax: 0,

@@ -72,7 +72,8 @@ export function growthOf(sizes: ReadonlyMap<string, readonly Point[]>, minutes: 
     return Math.min(...points.map(({ value }) => value));
   };
   const compare = (name: string, limitOf: (before: number) => number): Growth => {
-    const [before, after] = [lowest(name, FIRST_WINDOW_END), lowest(name, minutes)];
+    const before = lowest(name, FIRST_WINDOW_END);
+    const after = lowest(name, minutes);
     const limit = limitOf(before);
     const text = `${name}: ${mib(before)} at minute 10, ${mib(after)} at the end; the limit is ${mib(limit)}`;
     return { text, isTooLarge: after > limit };
@@ -83,7 +84,8 @@ export function growthOf(sizes: ReadonlyMap<string, readonly Point[]>, minutes: 
   // The log rises and falls with the checkpoints. It may exceed its limit for a short time, during a flush or a snapshot.
   const log = sizes.get("log of r1") ?? [];
   const lasting = Math.max(...log.map(({ minute }) => lowest("log of r1", minute)));
-  const [peak, logLimit] = [Math.max(...log.map(({ value }) => value)), LOG_MIB_MAX[mode] * MIB];
+  const peak = Math.max(...log.map(({ value }) => value));
+  const logLimit = LOG_MIB_MAX[mode] * MIB;
   return [
     compare(KEPT, (before) => before + (KEPT_BYTES_PER_HOUR * minutes) / 60),
     compare("heap of r1", (before) => before + explained + HEAP_NOISE),

@@ -89,7 +89,8 @@ export class Journal {
     name: string,
     send: () => Promise<T>,
   ): Promise<{ readonly type: "ok"; readonly value: T } | Failure> {
-    const [requests, start] = [this.requestsOf(name), performance.now()];
+    const requests = this.requestsOf(name);
+    const start = performance.now();
     try {
       const value = await send();
       requests.acknowledged.push({ minute: this.minute, value: performance.now() - start });

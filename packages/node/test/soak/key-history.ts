@@ -60,7 +60,8 @@ export class KeyHistory {
   next(kind: KeyKind, rng: Rng): Request {
     const count = this.#counts[kind]++;
     const newest = Math.floor(count / REQUESTS_PER_KEY);
-    const [key, value] = [`${kind}:${newest}`, `v${count}`];
+    const key = `${kind}:${newest}`;
+    const value = `v${count}`;
     // Old keys have been through more faults.
     if (rng.chance(0.1)) return { f: "read", key: `${kind}:${rng.integer(newest + 1)}`, value: null };
     if (rng.chance(0.4)) return { f: "read", key, value: null };

@@ -6,7 +6,8 @@ export type Written = number | Failure["type"];
 
 /** Checks writes that each add 1 to a number, and reply with the sum. `total` is the number after all of them. */
 export function checkSums(key: string, writes: readonly Written[], total: number): void {
-  let [sum, unknown] = [0, 0];
+  let sum = 0;
+  let unknown = 0;
   for (const [at, reply] of [...writes, total + 1].entries()) {
     if (reply === "info") unknown++;
     if (typeof reply !== "number") continue;

@@ -189,7 +189,8 @@ export class Replicas {
   /** Adds the increase of the replicas' counters to the journal. If a process ends, its increase since the last call is lost. */
   async count(): Promise<void> {
     const countAt = async (index: number): Promise<void> => {
-      const [{ pid }, metric] = [this.cluster.process(index), await this.metrics(index)];
+      const { pid } = this.cluster.process(index);
+      const metric = await this.metrics(index);
       if (metric === undefined) return;
       const add = (name: Counted, total: number): void => {
         const before = this.#counted.get(`${pid} ${name}`) ?? 0;
@@ -261,7 +262,8 @@ export class Replicas {
       this.#journal.measure(`heap of ${nameOf(index)}`, bytes);
       this.#journal.measure(`code of ${nameOf(index)}`, codeBytes);
       try {
-        const [all, log] = [this.cluster.diskBytes(index), this.cluster.diskBytes(index, "log-")];
+        const all = this.cluster.diskBytes(index);
+        const log = this.cluster.diskBytes(index, "log-");
         this.#journal.measure(`log of ${nameOf(index)}`, log);
         this.#journal.measure(`state of ${nameOf(index)}`, all - log);
       } catch (error) {

@@ -183,7 +183,8 @@ export function plainBytes(
 function* decrypted(chunks: Generator<Buffer, void>, path: string, key: EncryptionKey): Generator<Buffer, void> {
   const library = sodium();
   const added = library.crypto_secretstream_xchacha20poly1305_ABYTES;
-  const [state, tag] = [Buffer.alloc(library.crypto_secretstream_xchacha20poly1305_STATEBYTES), Buffer.alloc(1)];
+  const state = Buffer.alloc(library.crypto_secretstream_xchacha20poly1305_STATEBYTES);
+  const tag = Buffer.alloc(1);
   const authentic = <Result>(decrypt: () => Result): Result => {
     try {
       return decrypt();
@@ -216,7 +217,8 @@ function* decrypted(chunks: Generator<Buffer, void>, path: string, key: Encrypti
  * attacker has replaced the file, a caller that encrypts the chunks never produces a complete, valid backup from it.
  */
 function* withHash(chunks: Generator<Buffer, void>, expected: string, path: string): Generator<Buffer, void> {
-  const [reader, hash] = [new ByteReader(chunks), createHash("sha256")];
+  const reader = new ByteReader(chunks);
+  const hash = createHash("sha256");
   try {
     for (const chunk of reader.takeUntil(HASH_BYTES)) {
       hash.update(chunk);

@@ -142,7 +142,8 @@ const SEARCHED_FOLDERS_MAX = 1000;
  * there are too many folders.
  */
 export async function listBelow(root: BackupPlace): Promise<readonly ListedPlace[] | undefined> {
-  const [places, listed] = [[root], [] as ListedPlace[]];
+  const places = [root];
+  const listed = [] as ListedPlace[];
   for (const place of places) {
     if (places.length > SEARCHED_FOLDERS_MAX) return undefined;
     const entries = await place.list();

@@ -60,7 +60,8 @@ export function scheduleBackups(
   tools: ScheduleTools,
 ): ScheduledBackups {
   const { instruments } = tools;
-  const [ending, closing] = [new AbortController(), new AbortController()];
+  const ending = new AbortController();
+  const closing = new AbortController();
   // The archive has its own signal, because it continues until the replica has stopped.
   const archivePlaces = placesOf(replica, options, closing.signal);
   // Each destination has its own schedule, so that a destination that hangs does not delay the other one.
@@ -210,7 +211,8 @@ class Schedule {
       .map(({ name }) => name)
       .filter((name) => (isScheduledName(name) || isArchiveName(name)) && backupNameOf(name) <= scheduledName())
       .sort();
-    const [newest, lastTaken] = [names.findLast(isScheduledName), backupNameOf(names.at(-1) ?? "")];
+    const newest = names.findLast(isScheduledName);
+    const lastTaken = backupNameOf(names.at(-1) ?? "");
     if (newest === undefined) this.#dueAt = Math.min(this.#dueAt, Date.now());
     else await this.#setNewest(newest);
     await this.archive?.resume(newest === lastTaken ? newest : undefined);

@@ -66,7 +66,8 @@ export class Cipher {
     const message = allocate(CIPHER_BYTES + plain.length);
     message.writeUInt16LE(this.keys.length - 1);
     message.set(nonce, NONCE_AT);
-    const [text, key] = [message.subarray(TEXT_AT), this.keys.at(-1)!];
+    const text = message.subarray(TEXT_AT);
+    const key = this.keys.at(-1)!;
     sodium().crypto_aead_xchacha20poly1305_ietf_encrypt(text, plain, placeOf(use, number), null, nonce, key);
     return message;
   }
@@ -80,7 +81,8 @@ export class Cipher {
     const key = length < 0 ? undefined : this.keys[message.readUInt16LE(0)];
     if (key === undefined) return undefined;
     const plain = allocate(length);
-    const [nonce, text] = [message.subarray(NONCE_AT, TEXT_AT), message.subarray(TEXT_AT, message.length)];
+    const nonce = message.subarray(NONCE_AT, TEXT_AT);
+    const text = message.subarray(TEXT_AT, message.length);
     // Load the library outside of the `try`, because a failure to load it is not corruption.
     const library = sodium();
     try {

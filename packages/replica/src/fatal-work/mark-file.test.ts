@@ -9,7 +9,8 @@ import { MarkFile } from "./mark-file.ts";
 function newMachine() {
   const directory = temporaryDirectory("mark");
   const path = join(directory, "applying");
-  let [boots, synced] = [0, Buffer.alloc(0)];
+  let boots = 0;
+  let synced = Buffer.alloc(0);
   const sync = vi.spyOn(fs, "fdatasyncSync").mockImplementation(() => void (synced = fs.readFileSync(path)));
   syncBuiltinESMExports();
   atEnd(() => {

@@ -8,7 +8,8 @@ import { onDevice } from "../base/storage-error.ts";
 
 export type SkipAnswer = "signed" | ForceRefusal;
 
-const [REQUEST, ANSWER] = ["skip-request", "skip-answer"];
+const REQUEST = "skip-request";
+const ANSWER = "skip-answer";
 const POLL_MS = 100;
 /** The age above which a replica ignores a request, because a killed command may have left it. */
 const REQUEST_MS = 10_000;

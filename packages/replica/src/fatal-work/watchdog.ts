@@ -24,7 +24,9 @@ const SAMPLE_MS = 250;
 /** How long a single step may delay a stop after SIGTERM, before the watchdog ends the process. */
 const STOP_MS = 5000;
 /** The positions of the shared times: the last sample, and the begin and the end of the last gap between samples. */
-const [SAMPLED, GAP_FROM, GAP_TO] = [0, 1, 2];
+const SAMPLED = 0;
+const GAP_FROM = 1;
+const GAP_TO = 2;
 const GAP_MS = 4 * SAMPLE_MS;
 
 /**
@@ -143,7 +145,8 @@ export class Watchdog {
 
   /** Returns for how long the thread could not run, without interruption, in the last `withinMs` milliseconds. */
   stoppedMs(withinMs: Millis): Millis {
-    const [times, now] = [this.#times, 1000 * process.uptime()];
+    const times = this.#times;
+    const now = 1000 * process.uptime();
     const lengthOf = (from: number, to: number): Millis => to - Math.max(from, now - withinMs);
     // After a freeze, either thread may run first.
     return Math.max(0, lengthOf(times[SAMPLED]!, now), lengthOf(times[GAP_FROM]!, times[GAP_TO]!));

@@ -37,7 +37,8 @@ it.each([
 });
 
 it("a ready member that has not yet applied an invitation accepts its token", async () => {
-  const [token, { privateKey }] = [makeKeyPair(), makeKeyPair()];
+  const token = makeKeyPair();
+  const { privateKey } = makeKeyPair();
   const invitations: object[] = [];
   const answer = (done: (outcome: Outcome) => void): void =>
     done({ kind: "reply", reply: { kind: "integer", value: 3 } } as Outcome);

@@ -6,7 +6,8 @@ import { makeKeyPair } from "../crypto/keys.ts";
 import { KeyRing } from "./key-ring.ts";
 
 it("the hash of blocks is H of the specification, so a signature counts in one cluster only", () => {
-  const [genesisHash, content] = [new Uint8Array(32).fill(1), Uint8Array.of(2, 3)];
+  const genesisHash = new Uint8Array(32).fill(1);
+  const content = Uint8Array.of(2, 3);
   const keys = new KeyRing({
     genesisHash,
     privateKey: makeKeyPair().privateKey,

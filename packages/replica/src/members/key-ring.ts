@@ -66,7 +66,8 @@ export class KeyRing implements Keys {
   }
 
   identity(publicKey: Uint8Array, directory: string): Identity | undefined {
-    const [key, cluster] = [this.#find(publicKey), toHex(this.#options.genesisHash)];
+    const key = this.#find(publicKey);
+    const cluster = toHex(this.#options.genesisHash);
     return key && { directory, secret: key.secret, sign: (words) => toHex(key.sign(memberStatement(cluster, words))) };
   }
 

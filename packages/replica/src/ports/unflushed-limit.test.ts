@@ -6,7 +6,10 @@ const MIB = 1024 * 1024;
 /** Applies commits of 1 MiB as fast as the limit allows, while the disk writes 8 MiB in each transaction. */
 function fill(transactionMs: number) {
   const limit = new UnflushedLimit();
-  let [bytes, mostBytes, appliedAt, longestWaitMs] = [0, 0, 0, 0];
+  let bytes = 0;
+  let mostBytes = 0;
+  let appliedAt = 0;
+  let longestWaitMs = 0;
   for (let now = 100; now < 300_000; now += 100) {
     if (now % transactionMs === 0) limit.flushed((bytes -= 8 * MIB));
     for (; !limit.isExceeded(bytes, now); appliedAt = now) bytes += MIB;

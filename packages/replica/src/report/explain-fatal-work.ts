@@ -43,7 +43,8 @@ export function missingPromises({ fatalWork, status }: ExplainInput): Details {
   ];
   const where = isByzantine ? "on the machines of a quorum of the members" : "on the machine of one member";
   const isUp = (number: number): boolean => status.members.some((member) => member.number === number && member.up);
-  const [up, down] = [names(silent.filter(isUp)), names(silent.filter((number) => !isUp(number)))];
+  const up = names(silent.filter(isUp));
+  const down = names(silent.filter((number) => !isUp(number)));
   const steps = [
     ...(down.length > 0 ? [`start ${down.join(", ")}, which is enough unless the machine has lost power`] : []),
     ...(up.length > 0 ? [`run explain on ${up.join(", ")}`] : []),

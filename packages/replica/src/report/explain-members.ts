@@ -181,7 +181,9 @@ function startEnough(down: readonly MemberReport[], missingStake: number): strin
 }
 
 function quorumRule({ cluster }: StatusReport, { atLeast, atMost }: StakeWords): string {
-  const [total, quorum, byzantine] = [atMost(cluster.stake), atLeast(cluster.quorum), atMost(cluster.fault.byzantine)];
+  const total = atMost(cluster.stake);
+  const quorum = atLeast(cluster.quorum);
+  const byzantine = atMost(cluster.fault.byzantine);
   const crash = total - quorum - byzantine;
   return byzantine === 0
     ? `a quorum is n − c = ${total} − ${crash} = ${quorum}`

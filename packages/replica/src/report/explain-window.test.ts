@@ -62,7 +62,8 @@ it("explain never advises a window that the cluster has left on its advice, alth
 it("no member advises to open a window that is clearly slower, or to close one that init would open", () => {
   fc.assert(
     fc.property(anyRegions, (regions) => {
-      const [stakes, fault] = [regions.map(() => 1), { crash: (regions.length - 1) >> 1, byzantine: 0 }];
+      const stakes = regions.map(() => 1);
+      const fault = { crash: (regions.length - 1) >> 1, byzantine: 0 };
       const committee = { stakes, fault, thresholds: thresholds(stakes, fault) };
       const [opened, kept] = [1, 16].map((window) => chooseWindow({ ...committee, window }, delaysBetween(regions)));
       for (const self of regions.keys()) {

@@ -280,10 +280,8 @@ describe("explainReport", () => {
       const { severity, todo } = diagnostics.find(({ what }) => what.includes("new cluster"))!;
       return [severity, todo.includes("stop this replica"), diagnostics.length > 1];
     };
-    const [one, all] = [
-      [{}, down(9_000)],
-      [{}, ...Array(4).fill(down(9_000))],
-    ];
+    const one = [{}, down(9_000)];
+    const all = [{}, ...Array(4).fill(down(9_000))];
     expect(severityOf(1, { members: one })).toEqual(["warning", false, true]);
     for (const found of [
       severityOf(0, { members: one }),

@@ -96,7 +96,8 @@ export class Figures {
     const seconds = (now - this.#sampledAt) / 1000;
     const cpu = cpuTime();
     const sources = this.#sources!;
-    const [time, status] = [Date.now(), sources.status()];
+    const time = Date.now();
+    const status = sources.status();
     const stats = sources.stats();
     this.#events.observe(status, time);
     this.#events.observeSkip(stats?.skips.last, time);

@@ -205,7 +205,8 @@ class Hub implements MemoryHub {
 
   #connect(key: string, one: MemoryTransport, other: MemoryTransport): void {
     if (!one.dials(other) && !other.dials(one)) return;
-    const [there, back] = [one.peerOf(other), other.peerOf(one)];
+    const there = one.peerOf(other);
+    const back = other.peerOf(one);
     if (there === undefined || back === undefined) {
       one.meetStranger(other);
       return;

@@ -20,7 +20,8 @@ function newKey(): ClientKey {
   return { privateKey, publicKey: Buffer.from(x!, "base64url") };
 }
 
-const [alice, mallory] = [newKey(), newKey()];
+const alice = newKey();
+const mallory = newKey();
 const bytes = (...words: (string | Uint8Array)[]): Uint8Array[] =>
   words.map((word) => (typeof word === "string" ? Buffer.from(word) : word));
 
@@ -102,7 +103,8 @@ describe("a session bound to an Ed25519 key", () => {
 
   it("refuses a signed command in another session", () => {
     const command = signed(numbered(1), alice);
-    const [second, foreign] = [open(alice), open(mallory)];
+    const second = open(alice);
+    const foreign = open(mallory);
     for (const id of [second, foreign]) {
       expect(apply({ ...command, session: { ...command.session!, id } })).toEqual([refused]);
     }

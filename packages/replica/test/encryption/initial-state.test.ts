@@ -22,7 +22,8 @@ it("a replica encrypts a plain initial state only if the genesis has its hash", 
   const keys = parseEncryptionKeys("a".repeat(64));
   const directory = temporaryDirectory("initial-state");
   const path = join(directory, "initial-state");
-  const [own, foreign] = [backupOf("own"), backupOf("foreign")];
+  const own = backupOf("own");
+  const foreign = backupOf("foreign");
   const hash = own.subarray(-32).toString("hex");
   const warn = vi.fn();
   const encryption = new ReplicaEncryption(keys, { path, hash }, { warn } as never);

@@ -73,9 +73,11 @@ describe("an encrypted state", () => {
     const step = fc.record({ runs: fc.array(run, { minLength: 1, maxLength: 3 }), from: number, to: number });
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 6, maxLength: 10 }), async (steps) => {
-        const [store, model] = [openAt(), new MemoryStore()];
+        const store = openAt();
+        const model = new MemoryStore();
         for (const { from, runs, to } of steps) {
-          const [snapshot, before] = [store.snapshot(), everything(model).join()];
+          const snapshot = store.snapshot();
+          const before = everything(model).join();
           const commits = runs.map(([first, count, bytes]) =>
             Array.from(
               { length: count + 1 },

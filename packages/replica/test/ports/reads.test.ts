@@ -8,7 +8,8 @@ it("a stale read is answered when the log has passed an expiry in a commit that 
   const driver = new Driver({ time: 1000 });
   driver.run("SET", "a", "1", "PX", "100");
   const reports = { check: () => undefined };
-  const [clock, runtime] = [{ monotonic: () => 0 }, { logTime: 2000 }];
+  const clock = { monotonic: () => 0 };
+  const runtime = { logTime: 2000 };
   const reads = new Reads({ machine: driver.machine, clock, reports, runtime } as unknown as ReadsOptions);
   expect(reads.stale(["GET", "a"].map(bytesOf), "")).toMatchObject({ reply: { value: "1" } });
 });
@@ -16,7 +17,8 @@ it("a stale read is answered when the log has passed an expiry in a commit that 
 it("the later reads of a connection wait for one that has found a deadline", () => {
   const driver = new Driver({ time: 1000 });
   driver.run("SET", "a", "1", "PX", "100");
-  const [queue, answered]: [Read[], string[]] = [[], []];
+  const queue: Read[] = [];
+  const answered: string[] = [];
   const reads = new Reads({
     machine: driver.machine,
     runtime: { read: (read: Read) => queue.push(read), time: 2000, advanceTime() {} },
@@ -37,7 +39,8 @@ it("the later reads of a connection wait for one that has found a deadline", () 
 });
 
 it("another user reads after a few large replies, even if their queries take no time", () => {
-  const [queue, answered]: [Read[], string[]] = [[], []];
+  const queue: Read[] = [];
+  const answered: string[] = [];
   const reply = { kind: "bulk", value: "x".repeat(2 ** 20) };
   const reads = new Reads({
     machine: { query: () => ({ reply }) },
@@ -60,7 +63,8 @@ it.each([
   { readMs: 200, backlog: Infinity, pauseMs: 200 },
   { readMs: 3000, backlog: Infinity, pauseMs: 250 },
 ])("reads of $readMs ms pause for $pauseMs ms if $backlog new connections wait", ({ backlog, pauseMs, readMs }) => {
-  const [queue, starts]: [Read[], number[]] = [[], []];
+  const queue: Read[] = [];
+  const starts: number[] = [];
   const gate = { acceptedCount: 0 };
   let now = 0;
   const query = () => {
@@ -91,7 +95,9 @@ describe("a connection with many slow reads", () => {
    * which lets them run one at a time, in order.
    */
   function start() {
-    const [queue, ran, answers]: [Read[], string[], string[]] = [[], [], []];
+    const queue: Read[] = [];
+    const ran: string[] = [];
+    const answers: string[] = [];
     let now = 0;
     const query = ([key]: readonly Uint8Array[]) => {
       ran.push(byteString(key!));

@@ -18,7 +18,8 @@ function recorder(): { readonly seen: string[]; readonly events: TransportEvents
 
 it("both ends notice a cut, and frames arrive again after it, in order when they are slow", async () => {
   const hub = hubOf(2, { noticeMs: 1 });
-  const [near, far] = [recorder(), recorder()];
+  const near = recorder();
+  const far = recorder();
   const breakable = new BreakableTransport(() => hub.transport(0), NO_LINK_FAULTS);
   breakable.setPeers(rosterOf(hub.keys, 0));
   const other = hub.transport(1);

@@ -28,7 +28,8 @@ async function setUp(silenceMs: number) {
     socket.removeAllListeners("data").pause();
     return socket;
   };
-  const [blocks, bulkSocket] = [await open("blocks"), await open("bulk")];
+  const blocks = await open("blocks");
+  const bulkSocket = await open("bulk");
   const keepAlives = setInterval(() => {
     for (const socket of [blocks, bulkSocket]) socket.write(Buffer.alloc(4));
   }, 100);

@@ -62,7 +62,8 @@ it("a proof is useless on another TLS connection", async () => {
   const { port, requests } = await listen(SECRET);
   const identity = new TlsIdentity(makeKeyPair().privateKey);
   const relay = createServer((raw) => {
-    const [near, far] = [identity.accept(raw), identity.connect(connect(port, host))];
+    const near = identity.accept(raw);
+    const far = identity.connect(connect(port, host));
     for (const socket of [raw, near, far]) socket.on("error", () => undefined);
     near.pipe(far).pipe(near);
   });

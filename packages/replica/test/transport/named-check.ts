@@ -6,7 +6,8 @@ export interface NamedCheck {
 }
 
 export function assertEqual(actual: unknown, expected: unknown, what: string): void {
-  const [left, right] = [print(actual), print(expected)];
+  const left = print(actual);
+  const right = print(expected);
   if (left === right) return;
   const at = [...left].findIndex((character, index) => character !== right[index]);
   const from = Math.max(0, at - 60);

@@ -27,7 +27,8 @@ it("a member that loses a link dials its missing peers without their pause, but 
 
 it("a member that starts dials at once, also the peers with lower numbers, which are pausing", async () => {
   const cluster = new TlsCluster(2, { redialMsMin: HOUR_MS, redialMsMax: HOUR_MS, secondDialMs: HOUR_MS });
-  const [pausing, starting] = [cluster.transport(0), cluster.transport(1)];
+  const pausing = cluster.transport(0);
+  const starting = cluster.transport(1);
   atEnd(() => Promise.all([pausing.close(), starting.close()]));
   const silent = { up: () => {}, down: () => {}, frame: () => {} };
   await pausing.open(silent);
@@ -53,7 +54,8 @@ it("attempts of both sides at the same moment result in one link for each pair",
 it("a member tries the address of the epoch and the configured one in turn", async () => {
   for (const isConfigured of [true, false]) {
     const cluster = new TlsCluster(2, { secondDialMs: HOUR_MS });
-    const [one, other] = [cluster.transport(0), cluster.transport(1)];
+    const one = cluster.transport(0);
+    const other = cluster.transport(1);
     atEnd(() => Promise.all([one.close(), other.close()]));
     const silent = { up: () => {}, down: () => {}, frame: () => {} };
     await other.open(silent);

@@ -15,7 +15,8 @@ import { TlsIdentity } from "../../src/transport/tls-identity.ts";
 import { closed, rawTcp, rawTls } from "./raw-peer.ts";
 import { TEST_TUNING, TlsCluster } from "./tls-cluster.ts";
 
-const [CLIENTS, RECORDS] = [20, 200];
+const CLIENTS = 20;
+const RECORDS = 200;
 
 async function openPort() {
   const cluster = new TlsCluster(1, { handshakeMs: 60_000 });
@@ -39,7 +40,9 @@ it.each(Object.entries(EMPTY_WORK))("strangers that send %s at once take turns",
   for (let at = 0; at < CLIENTS; at++) clients.push(await takeOverTls(await connect(), identity));
   // Four zeros are a keep-alive, which a peer may send before its hello.
   const bursts = clients.map((client) => make(client, RECORDS));
-  const [steps, { emit }, { feed }] = [useSlowSteps(4), TLSSocket.prototype, FrameReader.prototype];
+  const steps = useSlowSteps(4);
+  const { emit } = TLSSocket.prototype;
+  const { feed } = FrameReader.prototype;
   atEnd(() => vi.restoreAllMocks());
   vi.spyOn(TLSSocket.prototype, "emit").mockImplementation(function (this: TLSSocket, ...event) {
     if (event[0] === "keylog") steps.step();
@@ -58,7 +61,8 @@ it.each(Object.entries(EMPTY_WORK))("strangers that send %s at once take turns",
 
 it("hellos that arrive at once take turns", async () => {
   const { connect, transport } = await openPort();
-  const [hello, sockets] = [await clientHello({}), await Promise.all(Array.from({ length: 60 }, connect))];
+  const hello = await clientHello({});
+  const sockets = await Promise.all(Array.from({ length: 60 }, connect));
   await waitUntil(() => transport.facts().handshakes === sockets.length);
   const answers = useSlowSteps(0);
   for (const socket of sockets) socket.once("data", answers.step).write(hello);
@@ -82,7 +86,9 @@ it("a chain of certificates fails the handshake", async () => {
 
 /** Starts a server with a long chain. `verified` says for each dial that has ended whether OpenSSL has checked its signatures. */
 async function openLongServer({ finishes }: { readonly finishes: boolean }) {
-  const [identity, verified, { connect }] = [forgedChain(4), [] as boolean[], TlsIdentity.prototype];
+  const identity = forgedChain(4);
+  const verified = [] as boolean[];
+  const { connect } = TlsIdentity.prototype;
   const server = createServer((tcp) => {
     const below = new Duplex({
       read() {},

@@ -222,7 +222,8 @@ const CHECKS: readonly (readonly [name: string, members: number, check: Check])[
     async (members) => {
       const [one, slow, other] = (await members.openAll()) as [TransportMember, TransportMember, TransportMember];
       for (const channel of CHANNELS) {
-        const [before, beforeSlow] = [one.events.length, slow.events.length];
+        const before = one.events.length;
+        const beforeSlow = slow.events.length;
         const length = 256 * 1024;
         for (let bytes = 0; bytes <= members.cluster.queueBytesMax; bytes += length) {
           one.send(1, channel, length);
@@ -365,7 +366,8 @@ const CHECKS: readonly (readonly [name: string, members: number, check: Check])[
     "links a replica without a number that its peer does not dial, but not two replicas that do not dial",
     2,
     async (members) => {
-      const [one, other] = [await members.open(0), await members.open(1)];
+      const one = await members.open(0);
+      const other = await members.open(1);
       const passive = (self: number) => {
         const roster = rosterOf(members.cluster.keys, self);
         return { ...roster, peers: roster.peers.map((peer) => ({ ...peer, isDialed: false })) };

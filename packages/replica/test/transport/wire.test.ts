@@ -71,7 +71,8 @@ it("a connection closes if its time to finish ends while its orderly close is pe
 });
 
 it("a wire ends when the peer that has dialed sends a broken TLS record", async () => {
-  const [identity, server] = [new TlsIdentity(makeKeyPair().privateKey), createServer()];
+  const identity = new TlsIdentity(makeKeyPair().privateKey);
+  const server = createServer();
   await once(server.listen(0, "127.0.0.1"), "listening");
   atEnd(() => void server.close());
   const [[raw], far] = await Promise.all([once(server, "connection"), rawTcp((server.address() as AddressInfo).port)]);

@@ -236,7 +236,8 @@ class ReplicatedAccess implements Access {
    * needs it.
    */
   get #isDefaultBound(): boolean {
-    const [{ epoch }, { revision }] = [this.#replica, this.#users];
+    const { epoch } = this.#replica;
+    const { revision } = this.#users;
     if (epoch.fault.byzantine === 0) return true;
     if (this.#binding?.epoch !== epoch || this.#binding.revision !== revision)
       this.#binding = { epoch, revision, isBound: signInRefusal(this.#replica, DEFAULT_USER) === undefined };

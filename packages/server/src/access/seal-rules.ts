@@ -33,7 +33,8 @@ export async function sealRules(
   const hashes = [...known];
   const sealed = words.slice(0, 2);
   for (const rule of rules) {
-    const [sign, value] = [rule[0], rule.slice(1)];
+    const sign = rule[0];
+    const value = rule.slice(1);
     if (sign === "#" && value.includes("$") && !value.startsWith(SHA256) && !isPasswordHash(value))
       throw accessErrors.ruleHash(sign);
     if (sign !== ">" && sign !== "<") {

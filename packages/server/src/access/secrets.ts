@@ -140,7 +140,9 @@ function print({ ln, r, p, salt, hash }: PasswordHash): string {
 function parse(printed: string): PasswordHash | undefined {
   const match = /^scrypt\$(\d{1,2})\$(\d{1,2})\$(\d)\$([\w-]{11,86})\$([\w-]{22,86})$/.exec(printed);
   if (match === null) return undefined;
-  const [ln, r, p] = [Number(match[1]), Number(match[2]), Number(match[3])];
+  const ln = Number(match[1]);
+  const r = Number(match[2]);
+  const p = Number(match[3]);
   const isAllowed = ln >= 1 && r >= 1 && p >= 1 && p <= PARALLEL_MAX && 128 * r * 2 ** ln <= MEMORY_BYTES_MAX;
   if (!isAllowed) return undefined;
   return { ln, r, p, salt: Buffer.from(match[4]!, "base64url"), hash: Buffer.from(match[5]!, "base64url") };

@@ -67,7 +67,8 @@ export const OUT_OF_SPACE =
 /** Returns an error text if the command may add data while the disk is nearly full, and otherwise undefined. */
 export function spaceRefusal(replica: RunningReplica, command: TableEntry, words: Words): string | undefined {
   if (replica.pressure === "none") return undefined;
-  const [{ commands }, args] = [replica, words.slice(1).map(byteString)];
+  const { commands } = replica;
+  const args = words.slice(1).map(byteString);
   const grows =
     mayGrow(commands, command, args) ||
     (mayGrowCaptures(commands, command, args) && replica.stats()?.captures?.some(({ isStopped }) => !isStopped));

@@ -79,7 +79,8 @@ export class WorkQueue {
       if (this.#run(steps)) return;
       this.#behindSince = performance.now();
     }
-    const [task, lane] = [{ steps, bytes, next: undefined }, this.#lanes.get(user)];
+    const task = { steps, bytes, next: undefined };
+    const lane = this.#lanes.get(user);
     if (lane === undefined) this.#lanes.set(user, { head: task, tail: task });
     else append(lane, task);
     this.#hold(TASK_BYTES + bytes);

@@ -149,7 +149,8 @@ export class Gate {
       tlsMemory: this.tlsMemory,
       needsSignIn: () => access.anonymous === undefined,
       report: ({ address, user }, reason, bytes) => {
-        const [at, total] = [performance.now(), (this.#last?.total ?? 0) + 1];
+        const at = performance.now();
+        const total = (this.#last?.total ?? 0) + 1;
         this.#last = { server, reason, at, total };
         counter.inc({ server, reason });
         if (at < this.#logAt) return;

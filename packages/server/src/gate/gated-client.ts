@@ -237,7 +237,8 @@ export class GatedClient implements MemoryUser, WaitingInput {
   /** Takes a chunk or the end from the socket, and returns whether the socket may read on. */
   #receive(chunk: Buffer | null): boolean {
     if (this.#tls !== undefined) {
-      const [length, { bytesRead }] = [chunk?.length ?? 0, this.#tcp];
+      const length = chunk?.length ?? 0;
+      const { bytesRead } = this.#tcp;
       this.#tlsReader!.noteText(length, bytesRead);
       this.#tls.noteInput(length, bytesRead);
     }

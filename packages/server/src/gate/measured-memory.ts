@@ -3,7 +3,8 @@ import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
 /** Memory is short above these multiples of the heap limit: for the heap alone, and for the heap with all buffers. */
-const [HEAP_SHARE, TOTAL_SHARE] = [0.6, 1];
+const HEAP_SHARE = 0.6;
+const TOTAL_SHARE = 1;
 
 export interface MeasuredMemory {
   /** Whether memory is short. Garbage counts until it is collected. */

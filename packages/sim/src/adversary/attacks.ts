@@ -75,7 +75,8 @@ export function borrowedCertificate(
  */
 export function impersonation(crypto: Crypto, proposal: Block, { epoch, members }: Committee): Uint8Array {
   const { author, content, round, time } = proposal;
-  const [strongParents, sameRoundVotes] = [makeMask(members.length), makeMask(members.length)];
+  const strongParents = makeMask(members.length);
+  const sameRoundVotes = makeMask(members.length);
   for (const member of members.keys()) addMember(strongParents, member);
   addMember(sameRoundVotes, author);
   const chain = {

@@ -25,7 +25,8 @@ export function withCollisions(pieces: Iterable<Uint8Array>, text: string): Stat
   const reader = new Reader(concatBytes([...pieces]));
   const entries: (readonly [key: string, piece: Uint8Array])[] = [];
   while (reader.remaining > 0) {
-    const [key, value] = [reader.sized(reader.remaining), reader.sized(reader.remaining)];
+    const key = reader.sized(reader.remaining);
+    const value = reader.sized(reader.remaining);
     const start = byteString(value).indexOf(text);
     const writer = new Writer();
     writer.sized(key);

@@ -93,7 +93,8 @@ export class Racer implements Gate {
     if (passesProposals && (frame[0] === HEADS || isProposal(frame))) this.#events.after(0, deliver);
     else if (this.#waiting.has(to)) this.#waiting.get(to)!.push(deliver);
     else {
-      const [waiting, hadRaced] = [[deliver], this.#hasRaced];
+      const waiting = [deliver];
+      const hadRaced = this.#hasRaced;
       const isStillDue = (): boolean => this.#waiting.get(to) === waiting && this.#hasRaced === hadRaced;
       this.#waiting.set(to, waiting);
       if (waitMs !== FOR_EVER) this.#events.after(waitMs, () => isStillDue() && this.#release(to));

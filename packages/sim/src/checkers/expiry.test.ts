@@ -84,7 +84,8 @@ describe("checkExpiry", () => {
           // Operations overlap, and take effect in the middle.
           const at = 10 * place + 10;
           if (held !== undefined && held.until <= at) held = undefined;
-          const [from, to] = [at - takes, at + takes];
+          const from = at - takes;
+          const to = at + takes;
           if (ttlMs === undefined) return read(held?.value ?? null, from, to);
           held = { value: place, until: at + ttlMs };
           return write(place, ttlMs, from, to);

@@ -84,7 +84,8 @@ export function runLive(options: LiveOptions, io: Io, wait: (elapsedMs: number) 
   io.stdout(`A simulated cluster of ${members} replicas (${bounds}), seed ${seed}, in real time. Stop with Ctrl-C.\n`);
   for (const { from, text } of episodes(options)) io.stdout(`  second ${from}: ${text}\n`);
   io.stdout(`\n second  round  commits  replies  median ms   commits applied by each replica\n`);
-  let [replies, measured] = [0, 0];
+  let replies = 0;
+  let measured = 0;
   const report = (second: number): void => {
     wait(second * SECOND);
     const latencies = run.latencies.slice(measured).toSorted((left, right) => left - right);

@@ -128,7 +128,8 @@ describe("run", () => {
   });
 
   it("writes a history that check accepts, and a trace in order of time", async () => {
-    const [history, trace] = [join(directory, "run.jsonl"), join(directory, "run.trace")];
+    const history = join(directory, "run.jsonl");
+    const trace = join(directory, "run.trace");
     const result = await run("--steps", "50", "--replicas", "3", "--history", history, "--trace", trace);
     expect(result).toMatchObject({ code: EXIT.ok, stderr: "" });
     expect(result.stdout).toContain("random, seed 1: held");

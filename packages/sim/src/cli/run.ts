@@ -91,7 +91,8 @@ export function runCommand(command: Command, io: Io, finish: (code: ExitCode) =>
 
 function rangeOf(seeds: string, fail: (message: string) => never): { from: number; to: number } {
   const [, first, last] = /^(\d+)\.\.(\d+)$/.exec(seeds) ?? [];
-  const [from, to] = [Number(first), Number(last)];
+  const from = Number(first);
+  const to = Number(last);
   if (!(from <= to && to <= Number.MAX_SAFE_INTEGER)) fail("option '--seeds' needs a range such as 1..500");
   return { from, to };
 }
@@ -169,7 +170,8 @@ function runSeeds(
   json: boolean,
 ): ExitCode {
   const seeds = { held: 0, safety: [] as string[], noProgress: [] as string[] };
-  const [undecided, short]: [string[], string[]] = [[], []];
+  const undecided: string[] = [];
+  const short: string[] = [];
   const counts = new Map<string, number>();
   for (let seed = from; seed <= to; seed++) {
     const outcome = scenarios.run(seed);

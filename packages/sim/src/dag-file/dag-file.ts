@@ -37,7 +37,8 @@ const RULES = ["gcDepth", "weakDepth", "slotDrop", "slotRegain"] as const satisf
 const ROUND_MAX = 10_000;
 
 export function parseDagFile(text: string): DagFile {
-  let [names, stakes]: [string[], number[]] = [[], []];
+  let names: string[] = [];
+  let stakes: number[] = [];
   let crash: number | undefined;
   let expected: string | undefined;
   const rules: Partial<Record<keyof Rules, number>> = {};

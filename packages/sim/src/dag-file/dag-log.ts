@@ -90,12 +90,14 @@ function makeBlock(spec: BlockSpec, members: number): Block {
     time = 0,
   } = spec;
   const authors = authorsOf(members, false);
-  const [parents, votes] = [makeMask(authors), makeMask(authors)];
+  const parents = makeMask(authors);
+  const votes = makeMask(authors);
   for (const other of strongParents) addMember(parents, other);
   if (previous > 0 && previous === round - 1) addMember(parents, memberOf(author, members));
   for (const other of [author, ...sameRoundVotes]) addMember(votes, other);
   const bytes = new Uint8Array(headerBytesMax(members));
-  const [commands, tick] = [Number(hasCommands && !isTick), hasCommands && isTick];
+  const commands = Number(hasCommands && !isTick);
+  const tick = hasCommands && isTick;
   const header = { epoch: 0, author, round, previous, time, commands, recovered, restarted, tick };
   const start = writeHeader(
     bytes,

@@ -260,7 +260,8 @@ export class Operator {
     const number = roster.nextNumber;
     const replica = this.#world.replicas[number];
     if (replica === undefined) return undefined;
-    const [name, publicKey] = [`m${number}`, toyKey(number, 0)];
+    const name = `m${number}`;
+    const publicKey = toyKey(number, 0);
     const statement = ["join", name, toHex(publicKey), `${name}:9000`];
     const feeders = roster.observers.filter(
       ({ feeders, removedAt }) => isFed && removedAt === 0 && feeders.length === 0,
@@ -285,7 +286,9 @@ export class Operator {
     const number: MemberNumber = roster.nextNumber;
     const replica = this.#world.replicas[number];
     if (replica === undefined) return undefined;
-    const [name, publicKey, address] = [`m${number}`, toyKey(number, 0), `m${number}:9000`];
+    const name = `m${number}`;
+    const publicKey = toyKey(number, 0);
+    const address = `m${number}:9000`;
     const member = { number, name, stake: replaced?.stake ?? 1, publicKey, address, directory: "" };
     const statement = ["join", name, toHex(publicKey), address];
     const has = (list: readonly EpochMember[]): boolean => list.some((other) => other.number === number);

@@ -63,7 +63,8 @@ export class CommandLog {
 
   /** Returns the first commit after the commit `after` whose log time has reached the deadline, or undefined if there is none. */
   commitAt(deadline: Millis, after: CommitIndex): CommitIndex | undefined {
-    let [from, to] = [after + 1, this.last + 1];
+    let from = after + 1;
+    let to = this.last + 1;
     while (from < to) {
       const middle = (from + to) >> 1;
       if ((this.times.get(middle) ?? 0) >= deadline) to = middle;

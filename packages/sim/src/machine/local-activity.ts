@@ -24,7 +24,8 @@ const NAME_BYTES_MAX = 64;
 /** Creates a state machine that does random reads and flushes by itself while it applies commits. */
 export function createActiveMachine(options: MachineOptions, rng: Rng, { read, users = [""] }: LocalActivity): Machine {
   const machine = createMachine({ ...options, cacheBytes: rng.pick(CACHE_BYTES) });
-  const [readChance, flushChance] = [rng.pick(READ_CHANCES), rng.pick(FLUSH_CHANCES)];
+  const readChance = rng.pick(READ_CHANCES);
+  const flushChance = rng.pick(FLUSH_CHANCES);
   const names: Uint8Array[] = [];
   let examples: readonly Words[] | undefined;
 

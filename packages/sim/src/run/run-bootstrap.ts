@@ -75,7 +75,8 @@ class BootstrapRun {
   }
 
   run(): BootstrapOutcome {
-    const [events, rng] = [this.#events, this.#rng];
+    const events = this.#events;
+    const rng = this.#rng;
     for (const replica of this.#replicas) events.after(rng.exponential(100), () => this.#start(replica));
     const meanMs = rng.pick([50, 200, 600]);
     for (let at = 0; (at += rng.exponential(meanMs)) < FAULTS_END_MS; ) events.at(at, () => this.#strike());

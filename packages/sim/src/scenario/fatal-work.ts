@@ -77,7 +77,8 @@ const MARKS: readonly TraceEvent[] = ["skip-promised", "skip-proposed", "skip-pr
 
 function blow(replicas: number, pauseMs: Millis, rng: Rng): readonly TimedFault[] {
   const member = rng.chance(0.6) ? 0 : rng.integer(replicas);
-  const [at, restartMs] = [rng.pick([0, 0, 1, 15]), Math.round(rng.next() * pauseMs)];
+  const at = rng.pick([0, 0, 1, 15]);
+  const restartMs = Math.round(rng.next() * pauseMs);
   const later = (fault: Fault): TimedFault => ({ at: at + restartMs, fault });
   return rng.pick<readonly TimedFault[]>([
     [{ at, fault: { verb: "wipe", member, restartMs } }],

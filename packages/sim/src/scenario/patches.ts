@@ -96,7 +96,8 @@ const skippedThenRolledBack = (name: string, losesDisk: boolean, parts: Partial<
     ...SCRIPTED,
     chaosMs: [4_000, 4_000],
     script(run) {
-      const [first, second] = [run.replicas[0]!, run.replicas[1]!];
+      const first = run.replicas[0]!;
+      const second = run.replicas[1]!;
       // The crash comes when the block with the command is durable, and no other member has it.
       run.after(600, () => run.submit(0, TOO_LARGE));
       const isWritten = ({ bytes }: LogRecord): boolean => byteString(bytes).includes("tally.fill");
@@ -128,7 +129,8 @@ const invitedPromises = defineScenario({
   ...BYZANTINE,
   chaosMs: [5_000, 5_000],
   script(run) {
-    const [first, second] = [run.replicas[0]!, run.replicas[1]!];
+    const first = run.replicas[0]!;
+    const second = run.replicas[1]!;
     install(run, first, PATCH_BUILD);
     run.after(1_500, () => {
       const lie = { appliedIndex: run.recorder.highest, lacksCounts: true, isStuck: true };

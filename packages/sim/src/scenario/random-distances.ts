@@ -24,7 +24,8 @@ export function randomDistanceScenario(seed: number | string, options: RandomOpt
   const fault = randomFault(stakes, rng.chance(0.5) ? { byzantine: 0, ...options } : options, rng);
   const tolerated = Math.max(1, fault.crash + fault.byzantine);
   const order = rng.shuffle([...stakes.keys()]);
-  const [owners, others] = [order.slice(0, tolerated + 1), order.slice(tolerated + 1)];
+  const owners = order.slice(0, tolerated + 1);
+  const others = order.slice(tolerated + 1);
   // Two owners lie at the ends of a line, and the members without slots around its middle.
   const lengthMs = rng.pick([60, 150, 150, 250]);
   const spread = rng.pick([0.35, 0.35, 0.6, 1]);

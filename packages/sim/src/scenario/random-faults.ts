@@ -262,7 +262,9 @@ function strike(
     case "jump":
       return [[0, { verb, member, by: Math.round((rng.next() - 0.5) * 4_000) }]];
     case "slow": {
-      const [factor, iterationMs, syncMs] = [1 + rng.integer(20), rng.integer(10), rng.integer(30)];
+      const factor = 1 + rng.integer(20);
+      const iterationMs = rng.integer(10);
+      const syncMs = rng.integer(30);
       return [[0, { verb, member, factor, iterationMs, syncMs, forMs: lasts }]];
     }
   }

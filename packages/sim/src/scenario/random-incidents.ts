@@ -33,11 +33,13 @@ export function randomIncidentScenario(seed: number | string, options: RandomOpt
   const share = rng.pick([0, 0.2, 0.2, 1]);
   const isKept = ({ verb }: Fault): boolean => verb === "change" || rng.chance(share);
   const aims = share > 0 ? aimsAtAgreement(replicas, withinMs, rng) : [];
-  const [defects, doomed] = [new Map<number, Defect>(), new Set<CommitIndex>()];
+  const defects = new Map<number, Defect>();
+  const doomed = new Set<CommitIndex>();
   const fatal = fatalCommands(defects, withinMs, (each) => defectOfBuilds(replicas, each));
   const cureMs = rng.fork("cure").pick([1_500, 1_500, 1_500, 4_000]);
   const lies = rng.fork("lies");
-  const [isLying, invited] = [lies.chance(0.5), [...Array(replicas).keys()].filter(() => lies.chance(0.75))];
+  const isLying = lies.chance(0.5);
+  const invited = [...Array(replicas).keys()].filter(() => lies.chance(0.75));
   return {
     ...cluster,
     name: "incidents",

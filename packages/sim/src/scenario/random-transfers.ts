@@ -119,7 +119,8 @@ function catchingUp(rng: Rng): Partial<Scenario> {
   const faults = randomFaults({ members: MEMBERS, count: rng.integer(3), withinMs: at + 500, lastsMs: 400 }, rng);
   const load = { keys: rng.pick([5, 50, 100]), valueBytes: rng.pick([10, 500, 3_000]), everyMs: rng.pick([25, 60]) };
   const rotation: TimedFault = { at: FILLED_MS, fault: { verb: "change", change: "rotate", member: WRITER } };
-  const [hasEnd, losesSources] = [rng.chance(0.4), behaviours.length > 0 && rng.chance(0.4)];
+  const hasEnd = rng.chance(0.4);
+  const losesSources = behaviours.length > 0 && rng.chance(0.4);
   const last = rng.fork("ending");
   const faulty = last.chance(0.6) ? last.shuffle([0, 1, 2, 3].filter((member) => member !== victim)) : [];
   // The faults may end before the replica has its state, or before it is back. The remaining quorum may then need it.
@@ -208,7 +209,8 @@ function distant(rng: Rng): Partial<Scenario> {
 function turncoat(rng: Rng): Partial<Scenario> {
   const role = rng.pick<Role>(["away", "wiped", "learner", "observer"]);
   const victim = role === "away" || role === "wiped" ? AWAY : NEWCOMER;
-  const [ahead, revealMs] = [rng.pick([-1, 0, 1, 300]), rng.pick([0, 300, 1_000])];
+  const ahead = rng.pick([-1, 0, 1, 300]);
+  const revealMs = rng.pick([0, 300, 1_000]);
   const reboots = Array.from({ length: rng.integer(3) }, (): TimedFault => {
     const event = rng.pick([
       "epoch-ended",

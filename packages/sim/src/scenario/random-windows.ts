@@ -36,7 +36,8 @@ const DISTANT_SHARE = 0.12;
 
 export function randomWindowScenario(seed: number | string, options: RandomOptions = {}): Scenario {
   const rng = createRng(seed).fork("windows");
-  const [kind, replicas] = [rng.pick(KINDS), rng.pick([3, 3, 4, 5, 5, 7])];
+  const kind = rng.pick(KINDS);
+  const replicas = rng.pick([3, 3, 4, 5, 5, 7]);
   const isDistant = rng.fork("distances").chance(DISTANT_SHARE);
   const create = isDistant ? randomDistanceScenario : kind;
   const fixed = { ...(!isDistant && { replicas }), ...options, byzantine: 0 };

@@ -101,7 +101,8 @@ export function keepForcing(
   mayHelp: Permission = () => true,
 ): void {
   const rng = run.world.rng.fork("operator of skips");
-  let [waitedMs, patienceMs] = [0, 0];
+  let waitedMs = 0;
+  let patienceMs = 0;
   const check = (): void => {
     run.after(OPERATOR_MS, check);
     const [replica, work] = stuckMembers(run).toSorted(([, one], [, other]) => one.index - other.index)[0] ?? [];

@@ -240,7 +240,8 @@ export class Network {
     const { ends, generation } = link;
     const [a, b] = ends;
     this.#events.at(Math.max(link.readyAt, this.#events.now + this.#delay(a, b)), () => {
-      const [first, second] = [this.#endpoints[a]!, this.#endpoints[b]!];
+      const first = this.#endpoints[a]!;
+      const second = this.#endpoints[b]!;
       // After a break, the link must not come up before its ends have noticed that it was down.
       if (link.generation !== generation || link.isUp || link.isBlocked || !first.isUp || !second.isUp) return;
       link.isUp = true;

@@ -119,7 +119,8 @@ export class Server implements ObservedState {
 
   #send(submission: Submission, answer: (outcome: Outcome) => void): void {
     const { isServing, machine, now, submit } = this.#options;
-    const [resubmissions, since] = [this.#resubmissions, now()];
+    const resubmissions = this.#resubmissions;
+    const since = now();
     const { clientSignature, session } = submission;
     submit(encodeCommand({ ...submission, clientSignature, session }), {
       get mayRide() {

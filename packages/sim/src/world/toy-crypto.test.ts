@@ -52,7 +52,8 @@ describe("the crypto of simulations", () => {
         const text = bytesOf(rng, length);
         const near = text.slice();
         near[rng.integer(length)]! ^= 1 << rng.integer(8);
-        const [left, right] = [toy.hash(text), toy.hash(near)];
+        const left = toy.hash(text);
+        const right = toy.hash(near);
         for (let at = 0; at < 32; at++) flipped += (left[at]! ^ right[at]!).toString(2).replaceAll("0", "").length;
       }
       expect(flipped / runs).toBeGreaterThan(120);

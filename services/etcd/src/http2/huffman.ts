@@ -10,7 +10,9 @@ const TREE = buildTree();
 
 function buildTree(): Int16Array {
   const tree = new Int16Array(2 * EOS);
-  let [code, lastLength, lastNode] = [0, 0, 0];
+  let code = 0;
+  let lastLength = 0;
+  let lastNode = 0;
   for (const [symbol, length] of [...CODE_LENGTHS.entries()].sort((one, other) => one[1] - other[1])) {
     code <<= length - lastLength;
     let node = 0;

@@ -100,7 +100,8 @@ class Import {
   }
 
   async run(): Promise<void> {
-    const [source, progress] = [this.#source, this.#progress];
+    const source = this.#source;
+    const progress = this.#progress;
     const { keys: total, revision } = await source.summary();
     this.#number = String(await this.#options.run(["ETCD.IMPORT", "BEGIN", String(revision)]));
     Object.assign(progress, { phase: "copying", total, copied: 0, revision, sourceRevision: revision, leases: 0 });
@@ -122,7 +123,8 @@ class Import {
   }
 
   async #follow(): Promise<void> {
-    const [progress, done] = [this.#progress, new AbortController()];
+    const progress = this.#progress;
+    const done = new AbortController();
     const copying = async (): Promise<void> => {
       for await (const events of this.#source.events(progress.revision, done.signal)) {
         for (const batch of batchesOf(events, (last, next) => last.modRevision < next.modRevision)) {
@@ -172,7 +174,8 @@ const wordsOf = ({ createRevision, key, lease, modRevision, value, version }: Ke
   [key, value, createRevision, modRevision, version, lease].map(String);
 
 function* batchesOf(keys: readonly KeyValue[], maySplit: (last: KeyValue, next: KeyValue) => boolean) {
-  let [batch, bytes] = [[] as KeyValue[], 0];
+  let batch = [] as KeyValue[];
+  let bytes = 0;
   for (const next of keys) {
     if ((batch.length >= BATCH_KEYS || bytes >= BATCH_BYTES) && maySplit(batch.at(-1)!, next)) {
       yield batch;

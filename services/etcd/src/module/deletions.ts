@@ -37,7 +37,9 @@ export function packDeletions(deletions: readonly Deletion[]): ByteString {
 export function unpackDeletions(from: Unpacker): Deletion[] {
   const deletions: Deletion[] = [];
   for (let left = from.varint(); left > 0; left--) {
-    const [revision, count, range] = [from.varint(), from.varint(), rangeOf(from.sized(), from.sized())];
+    const revision = from.varint();
+    const count = from.varint();
+    const range = rangeOf(from.sized(), from.sized());
     deletions.push({ revision, count, range, lease: from.sized(), user: textOf(from.sized())!, next: from.sized() });
   }
   return deletions;

@@ -78,7 +78,8 @@ export const deletions: DeadlineKind = {
 export const retentions: DeadlineKind = {
   name: RETENTION,
   run(context, { id }) {
-    const [store, revision] = [new Store(context), readU48(id, 0)];
+    const store = new Store(context);
+    const revision = readU48(id, 0);
     if (id !== u48(revision) + store.retention || revision <= store.state.compacted) return;
     store.compact(revision);
     store.save();
@@ -101,7 +102,8 @@ function pageOf(store: Store, request: EventsRequest): [number, number, Reply[]]
   const { first, form, range, skipped } = request;
   const { meter } = store.context;
   const events: Reply[] = [];
-  let [scanned, bytes] = [0, 0];
+  let scanned = 0;
+  let bytes = 0;
   if (form === "SEEK") return [store.seek(range, first), 0, events];
   const pending = store.pendingIn(range, first);
   if (pending?.revision === first && form === "KEYSONLY" && first <= request.last) {
@@ -187,7 +189,8 @@ export const historyCommands: readonly CommandDefinition[] = [
     syntax: "ETCD.BUMP revisions",
     examples: [PUT_EXAMPLE, { run: "ETCD.BUMP 1000", reply: "(integer) 1002" }],
     run(context, args) {
-      const [store, revisions] = [openForCompaction(context, "ETCD.BUMP"), new Words(args).integer()];
+      const store = openForCompaction(context, "ETCD.BUMP");
+      const revisions = new Words(args).integer();
       if (revisions < 2 || store.state.revision + revisions > REVISION_MAX) throw syntaxError();
       store.bump(revisions);
       store.save();
@@ -235,7 +238,8 @@ export const historyCommands: readonly CommandDefinition[] = [
       },
     ],
     run(context, args) {
-      const [words, store] = [new Words(args), openForReads(context)];
+      const words = new Words(args);
+      const store = openForReads(context);
       const { compacted, floor, revision } = store.state;
       const range = words.range();
       const first = words.takes("FROM") ? words.integer() : revision + 1;
@@ -264,7 +268,8 @@ export const historyCommands: readonly CommandDefinition[] = [
       { run: "ETCD.HISTORY color", reply: `${printedColor("1) ", "blue", 3)}\n${printedColor("2) ", "red", 2)}` },
     ],
     run(context, args) {
-      const [words, store] = [new Words(args), openForReads(context)];
+      const words = new Words(args);
+      const store = openForReads(context);
       const key = words.key();
       let revision = Math.min(U48_MAX, words.takes("BEFORE") ? words.integer() : U48_MAX);
       words.end();
@@ -292,7 +297,8 @@ export const historyCommands: readonly CommandDefinition[] = [
       { run: "ETCD.RETAIN 30 SECONDS", reply: "OK" },
     ],
     run(context, args) {
-      const [store, words] = [openForCompaction(context, "ETCD.RETAIN"), new Words(args)];
+      const store = openForCompaction(context, "ETCD.RETAIN");
+      const words = new Words(args);
       const count = words.integer();
       const unitMs = words.isDone ? 0 : MS_BY_UNIT[words.oneOf(["SECONDS", "MINUTES", "HOURS"])];
       words.end();

@@ -25,8 +25,12 @@ function begin(store: Store, revision: number): Reply {
  * if the numbers are inconsistent.
  */
 function readKey(words: Words) {
-  const [key, value, createRevision, modRevision] = [words.key(), words.value(), words.integer(), words.integer()];
-  const [version, lease] = [words.integer(), words.lease()];
+  const key = words.key();
+  const value = words.value();
+  const createRevision = words.integer();
+  const modRevision = words.integer();
+  const version = words.integer();
+  const lease = words.lease();
   const isValid = createRevision >= 0 && createRevision <= modRevision && version >= 0 && version <= modRevision;
   if (!isValid || modRevision > REVISION_MAX) throw errors.importOrder();
   return { key, value, createRevision, modRevision, version, lease };
@@ -69,7 +73,9 @@ const STEPS = {
   },
   LEASES(_, words, leases) {
     while (!words.isDone) {
-      const [id, ttl, left] = [words.lease(), words.integer(), words.integer()];
+      const id = words.lease();
+      const ttl = words.integer();
+      const left = words.integer();
       if (id === NO_LEASE || ttl < 1 || left < 0 || Math.max(ttl, left) > TTL_MAX) throw syntaxError();
       leases.grant(id, ttl, left);
     }
@@ -99,8 +105,11 @@ export const importCommand: CommandDefinition = {
   ],
   onlyRemoves: ([step]) => step?.length === 5 && step.toUpperCase() === "BEGIN",
   run(context, args) {
-    const [words, store, permits] = [new Words(args), new Store(context), new Permits(context, "ETCD.IMPORT")];
-    const [step, number] = [words.oneOf(["BEGIN", "KEYS", "EVENTS", "LEASES", "END"]), words.integer()];
+    const words = new Words(args);
+    const store = new Store(context);
+    const permits = new Permits(context, "ETCD.IMPORT");
+    const step = words.oneOf(["BEGIN", "KEYS", "EVENTS", "LEASES", "END"]);
+    const number = words.integer();
     for (const access of ["read", "write"] as const) permits.check(ALL_KEYS, access);
     let reply = OK;
     if (step === "BEGIN") reply = begin(store, number);

@@ -229,7 +229,9 @@ class Execution {
     const { bounds, isCountOnly, isKeysOnly, isSlice, limit, range } = request;
     const wanted = isCountOnly ? 0 : limit > 0 && !needsAllKeys(request) ? limit + 1 : Infinity;
     const found: Version[] = [];
-    let [count, work, bytes] = [0, 0, meter.readBytesLeft];
+    let count = 0;
+    let work = 0;
+    let bytes = meter.readBytesLeft;
     for (const each of this.#store.scan(range, revision)) {
       if (isSlice && (work >= SLICE_WORK || bytes - meter.readBytesLeft >= SLICE_BYTES))
         return { count, found, next: each.key };

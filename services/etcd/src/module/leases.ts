@@ -128,7 +128,9 @@ export class Leases {
    * seconds.
    */
   grant(id: ByteString, ttl: number, secondsLeft: number = ttl): void {
-    const [{ context }, stored, before] = [this.#store, this.#clock, this.find(id)];
+    const { context } = this.#store;
+    const stored = this.#clock;
+    const before = this.find(id);
     // The first commit after a pause may have had no room for the update. That pause must not extend this lease.
     const clock = withPause(stored, context.time);
     const endsAt = context.start - clock.pausedMs + 1000 * secondsLeft;
@@ -143,7 +145,8 @@ export class Leases {
    * the next check.
    */
   updateClock(at: number, turn: Turn): void {
-    const [{ context, state }, clock] = [this.#store, this.#clock];
+    const { context, state } = this.#store;
+    const clock = this.#clock;
     // An import has removed the clock of this deadline.
     if (clock.updateAt !== at) return;
     const { time } = context;
@@ -172,7 +175,8 @@ export class Leases {
    * lease has many keys, later commits write the remaining events.
    */
   revoke(lease: Lease, pendingMax?: number): number {
-    const [store, { id }] = [this.#store, lease];
+    const store = this.#store;
+    const { id } = lease;
     const count = store.deleteLazily(ALL_KEYS, id, pendingMax);
     store.records.delete(this.#keyOf(id));
     store.records.delete(this.#endOf(lease));
@@ -258,8 +262,10 @@ export const leaseCommands: readonly CommandDefinition[] = [
     syntax: "ETCD.GRANT seconds [ID lease]",
     examples: [GRANT, { run: "ETCD.GRANT 30 ID 7", reply: "(error) PRECONDITION etcdserver: lease already exists" }],
     run(context, args) {
-      const [words, store] = [new Words(args), openForWrites(context)];
-      const [ttl, wanted] = [Math.max(TTL_MIN, words.integer()), words.takes("ID") ? words.lease() : NO_LEASE];
+      const words = new Words(args);
+      const store = openForWrites(context);
+      const ttl = Math.max(TTL_MIN, words.integer());
+      const wanted = words.takes("ID") ? words.lease() : NO_LEASE;
       words.end();
       const leases = new Leases(store);
       if (ttl > TTL_MAX) throw errors.ttlTooLarge();
@@ -283,8 +289,11 @@ export const leaseCommands: readonly CommandDefinition[] = [
       { run: "ETCD.LEASE 7 KEYS", reply: '1) (integer) 2\n2) (integer) 30\n3) (integer) 30\n4) 1) "worker"' },
     ],
     run(context, args) {
-      const [words, store] = [new Words(args), openForReads(context)];
-      const [id, wantsKeys, leases] = [words.lease(), words.takes("KEYS"), new Leases(store)];
+      const words = new Words(args);
+      const store = openForReads(context);
+      const id = words.lease();
+      const wantsKeys = words.takes("KEYS");
+      const leases = new Leases(store);
       words.end();
       if (wantsKeys) leases.check(new Permits(context, "ETCD.LEASE"), id, "read");
       const lease = leases.find(id);
@@ -320,8 +329,10 @@ export const leaseCommands: readonly CommandDefinition[] = [
     syntax: "ETCD.RENEW lease [lease ...]",
     examples: [GRANT, { run: "ETCD.RENEW 7 8", reply: "1) (integer) 1\n2) 1) (integer) 30\n   2) (integer) 0" }],
     run(context, args) {
-      const [words, store] = [new Words(args), openForWrites(context)];
-      const [leases, permits] = [new Leases(store), new Permits(context, "ETCD.RENEW")];
+      const words = new Words(args);
+      const store = openForWrites(context);
+      const leases = new Leases(store);
+      const permits = new Permits(context, "ETCD.RENEW");
       const seconds = args.map(() => {
         const lease = leases.find(words.lease());
         if (lease === undefined) return 0;

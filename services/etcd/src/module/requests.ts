@@ -142,7 +142,8 @@ export function parsePut(words: Words): PutRequest {
  * order, so the operations after a deletion must know how many events it has.
  */
 export function parseDelete(words: Words, mayBeLazy = false): DeleteRequest {
-  const [range, wantsPrevious] = [words.range(), words.takes("PREVIOUS")];
+  const range = words.range();
+  const wantsPrevious = words.takes("PREVIOUS");
   const isLazy = mayBeLazy && !wantsPrevious && words.takes("LAZY");
   words.end();
   return { kind: "DELETE", range, wantsPrevious, isLazy };
@@ -168,7 +169,9 @@ function parseClauses(words: Words, operationsMax: number, depth: number): TxnRe
 }
 
 function parseComparison(words: Words): Comparison {
-  const [range, target, result] = [words.range(), words.oneOf(COMPARE_TARGETS), words.oneOf(COMPARE_RESULTS)];
+  const range = words.range();
+  const target = words.oneOf(COMPARE_TARGETS);
+  const result = words.oneOf(COMPARE_RESULTS);
   const operand = target === "VALUE" ? words.value() : int64(words.text());
   words.end();
   return { range, target, result, operand };

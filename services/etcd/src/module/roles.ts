@@ -148,7 +148,9 @@ const CHANGES = {
     return OK;
   },
   PERMIT(context, role, words) {
-    const [type, key, end] = [words.oneOf(PERMISSION_TYPES), words.text(), words.takes("END") ? words.text() : ""];
+    const type = words.oneOf(PERMISSION_TYPES);
+    const key = words.text();
+    const end = words.takes("END") ? words.text() : "";
     words.end();
     if (key === "" || isEmpty(rangeOf(key, end))) throw errors.invalidAuthChange();
     if (Math.max(key.length, end.length) > KEY_BYTES_MAX) throw errors.keyTooLong(KEY_BYTES_MAX);
@@ -157,7 +159,8 @@ const CHANGES = {
     return setPermissions(context, role, [...others, { type, key, end }]);
   },
   FORBID(context, role, words) {
-    const [key, end] = [shortBound(words.text()), words.takes("END") ? shortBound(words.text()) : ""];
+    const key = shortBound(words.text());
+    const end = words.takes("END") ? shortBound(words.text()) : "";
     words.end();
     const permissions = permissionsOf(context, role);
     const others = permissions.filter((each) => each.key !== key || each.end !== end);

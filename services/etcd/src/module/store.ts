@@ -309,7 +309,8 @@ export class Store {
   }
 
   save(): void {
-    const [{ compacted, notedAt, retained, retainedMs, revision }, { start }] = [this.state, this.context];
+    const { compacted, notedAt, retained, retainedMs, revision } = this.state;
+    const { start } = this.context;
     if (this.#isRestored) this.#scheduleRemoval();
     // Compact only after another tenth of the limit has accumulated, because each compaction sets a deadline.
     if (retained > 0 && revision - compacted > 1.1 * retained + 1) this.compact(revision - retained);
@@ -392,7 +393,8 @@ export class Store {
    * all keys. If the range has many keys, it returns `first`.
    */
   seek(range: KeyRange, first: number): number {
-    let [next, count] = [this.pendingIn(range, first)?.revision ?? Math.max(first, this.state.revision + 1), 0];
+    let next = this.pendingIn(range, first)?.revision ?? Math.max(first, this.state.revision + 1);
+    let count = 0;
     if (first > this.state.revision) return next;
     for (const key of this.#keysWithHeads(range)) {
       if (++count > SOUGHT_KEYS_MAX) return first;
@@ -475,7 +477,8 @@ export class Store {
    */
   deleteLazily(range: KeyRange, lease: ByteString = NO_LEASE, pendingMax: number = PENDING_MAX): number {
     if (this.#isCovered(range, lease)) throw errors.coveredByDeletion();
-    let [count, seen] = [0, 0];
+    let count = 0;
+    let seen = 0;
     for (const key of this.#candidates(range, lease)) {
       // Only a deletion that has found a key gets a revision.
       if (seen++ >= KEYS_PER_STEP && count > 0) {
@@ -525,7 +528,8 @@ export class Store {
     const { user } = this.context;
     for (const entry of this.#finished) {
       const from = new Unpacker(entry);
-      const [finished, count] = [from.u48(), from.u48()];
+      const finished = from.u48();
+      const count = from.u48();
       if (finished === revision && (user === SYSTEM || from.rest() === utf8(user))) return count;
     }
     throw errors.unknownDeletion();
@@ -678,8 +682,10 @@ export class Store {
    * attaches the key to its new lease.
    */
   #addChange(head: Head | undefined, after: Version): void {
-    const [{ key, position }, { count = 0, last, links = "" } = {}] = [after, head];
-    const [exists, existed] = [after.version > 0, last !== undefined && last.version > 0];
+    const { key, position } = after;
+    const { count = 0, last, links = "" } = head ?? {};
+    const exists = after.version > 0;
+    const existed = last !== undefined && last.version > 0;
     let own = position;
     for (let rest = count + 1; rest % CHANGES_PER_LINK === 0; rest /= CHANGES_PER_LINK) own += position;
     const facts = varint(Number(exists) + 2 * Number(existed)) + varint(last?.valueBytes ?? 0);
@@ -751,7 +757,7 @@ export function openForWrites(context: CommandContext): Store {
 export function* entriesOf(records: HostRecords, prefix: ByteString, range: KeyRange): Generator<Entry> {
   const to = range.to === undefined ? afterPrefix(prefix) : prefix + range.to;
   // Start with a small page, because most ranges are short, and each record of a page costs steps.
-  for (let [from, limit] = [prefix + range.from, 16]; ; limit = Math.min(PAGE, 4 * limit)) {
+  for (let from = prefix + range.from, limit = 16; ; limit = Math.min(PAGE, 4 * limit)) {
     const page = records.range({ from, to, limit });
     for (const [key, record] of page) yield [key.slice(prefix.length), record];
     if (page.length < limit) return;
@@ -832,9 +838,12 @@ function packVersion({ createRevision, lease, position, valueBytes, version }: V
 }
 
 function unpackVersion(key: ByteString, from: Unpacker): Version {
-  const [position, version] = [from.sized(), from.varint()];
+  const position = from.sized();
+  const version = from.varint();
   if (version === 0) return deletedAt(key, position);
-  const [createRevision, lease, valueBytes] = [from.varint(), from.sized(), from.varint()];
+  const createRevision = from.varint();
+  const lease = from.sized();
+  const valueBytes = from.varint();
   return { key, position, version, createRevision, modRevision: readU48(position, 0), lease, valueBytes };
 }
 
@@ -854,8 +863,12 @@ function unpackHead(key: ByteString, record: ByteString): Head {
 
 function unpackChange(position: ByteString, record: ByteString): Change {
   const from = new Unpacker(record);
-  const [kind, replacedBytes, links] = [from.varint(), from.varint(), from.sized()];
-  const [isDeletion, replaced] = [kind % 2 === 0, kind < 2 ? "" : links.slice(0, POSITION_BYTES)];
-  const [revision, number] = [readU48(position, 0), readU48(position, 4) % CHANGES_MAX];
+  const kind = from.varint();
+  const replacedBytes = from.varint();
+  const links = from.sized();
+  const isDeletion = kind % 2 === 0;
+  const replaced = kind < 2 ? "" : links.slice(0, POSITION_BYTES);
+  const revision = readU48(position, 0);
+  const number = readU48(position, 4) % CHANGES_MAX;
   return { key: from.rest(), revision, number, position, isDeletion, replaced, replacedBytes, links };
 }

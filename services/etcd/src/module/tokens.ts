@@ -76,10 +76,14 @@ export const tokenCommands: readonly CommandDefinition[] = [
     ],
     run(context, args) {
       const words = new Words(args);
-      const [hash, mark, user] = [words.text(), words.text(), context.access.readUser(context.user)];
+      const hash = words.text();
+      const mark = words.text();
+      const user = context.access.readUser(context.user);
       if (user === undefined || hash.length !== 64 || !/^[0-9a-f]+$/.test(hash)) throw errors.invalidToken();
       if (!hasMark(context, user, mark)) throw errors.usersChanged();
-      const [records, before, endsAt] = [context.records(TOKENS), readToken(context, hash), context.start + TOKEN_MS];
+      const records = context.records(TOKENS);
+      const before = readToken(context, hash);
+      const endsAt = context.start + TOKEN_MS;
       if (before !== undefined && before.owner !== user.id) throw errors.invalidToken();
       if (before !== undefined) records.clearDeadline(tokenEnds.name, hash, before.endsAt, user.id);
       records.put(hash, u48(endsAt) + sized(user.name) + mark, user.id, user.tenant);

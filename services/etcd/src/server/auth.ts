@@ -33,7 +33,8 @@ export async function authenticate(server: ServerParts, call: Call): Promise<obj
 /** Builds the handler of an Auth method. Its response has a header, and the fields that `handle` returns. */
 const method = <Request>(handle: (request: Request, context: Context) => Promise<object | undefined>): Handler =>
   withRequest(async (request: Request, context) => {
-    const [fields, { caller, server }] = [await handle(request, context), context];
+    const fields = await handle(request, context);
+    const { caller, server } = context;
     return { header: server.header(revisionOf(server, caller.tenant)), ...fields };
   });
 

@@ -119,7 +119,8 @@ export class Callers {
    * valid user.
    */
   identify(call: Waiter, headers: IncomingHttpHeaders): Caller | Promise<Caller> {
-    const [access, { client }] = [this.#access, call];
+    const access = this.#access;
+    const { client } = call;
     if (access.open) return this.#callerOf(call, undefined);
     const users = (): Reply => (this.#replica.usersRevision === undefined ? USERS_UNKNOWN : OK);
     if (users() !== OK) return this.#patiently(call, users).then(() => this.identify(call, headers));
@@ -233,7 +234,9 @@ export class Callers {
   }
 
   #connect(): Connection {
-    const [replica, access, logger] = [this.#replica, this.#access, this.#logger];
+    const replica = this.#replica;
+    const access = this.#access;
+    const logger = this.#logger;
     const connection: Connection = new Connection({
       replica,
       access,

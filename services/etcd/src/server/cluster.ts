@@ -31,7 +31,8 @@ async function memberList({ linearizable }: { readonly linearizable: boolean }, 
   const { callers, memberId, replica, urls } = context.server;
   if (linearizable) await callers.read(context.call, ["USER.REVISION"]);
   const members = replica.epoch.members.map(async (member) => {
-    const [peer, client] = [replica.addressOf(member), await urls.of(member, context.caller.user)];
+    const peer = replica.addressOf(member);
+    const client = await urls.of(member, context.caller.user);
     return {
       ID: memberId(member.number),
       name: member.name,
@@ -48,7 +49,8 @@ async function status(_: unknown, { caller, server }: Context): Promise<object> 
   const [revision, keyBytes, historyBytes] = ["revision", "key-bytes", "history-bytes"].map((name) =>
     numberIn(fieldIn(reply, name)),
   );
-  const [{ epoch, members }, { ready, why }] = [replica.status(), replica.ready()];
+  const { epoch, members } = replica.status();
+  const { ready, why } = replica.ready();
   // Programs consider a member without a leader unhealthy. So the connected member with the lowest number is reported as the
   // leader.
   const leader = Math.min(...members.filter(({ up }) => up).map(({ number }) => number));
@@ -85,7 +87,8 @@ async function alarm({ action }: { readonly action: number }, context: Context):
  * differ.
  */
 async function hash({ revision: wanted }: { readonly revision: Int64 }, context: Context): Promise<object> {
-  const [digest, all] = [createHash("sha256"), bytesOfText(UNBOUNDED)];
+  const digest = createHash("sha256");
+  const all = bytesOfText(UNBOUNDED);
   const range = { key: all, rangeEnd: all, limit: 0, revision: wanted, countOnly: false, keysOnly: false };
   const { revision } = await readInSlices({ ...range, serializable: false }, context, (keyValues) => {
     for (const item of itemsIn(keyValues)) {
@@ -118,7 +121,8 @@ async function snapshot(_: unknown, context: Context): Promise<object> {
     );
   const { backup } = outcome;
   const digest = createHash("sha256");
-  let [tail, length] = [Buffer.alloc(0), 0];
+  let tail = Buffer.alloc(0);
+  let length = 0;
   try {
     for (const piece of backup.bytes) {
       tail = Buffer.concat([tail, piece]);

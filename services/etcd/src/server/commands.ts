@@ -76,7 +76,8 @@ export function addTxnWords(words: Word[], { compare, failure, success }: TxnMes
 
 function compareWords(comparison: CompareMessage): Word[] {
   const { createRevision, lease, modRevision, value, version } = comparison;
-  const [target, result] = [COMPARE_TARGETS[comparison.target], COMPARE_RESULTS[comparison.result]];
+  const target = COMPARE_TARGETS[comparison.target];
+  const result = COMPARE_RESULTS[comparison.result];
   if (target === undefined || result === undefined)
     throw new Status("INVALID", "a comparison has an unknown target or result; use those of etcd 3.7");
   const operands = { VERSION: version, CREATE: createRevision, MOD: modRevision, LEASE: lease };

@@ -288,7 +288,9 @@ class EtcdServer implements ClientServer {
   }
 
   async #serve({ client, headers }: Request, method: Method, protocol: Protocol): Promise<void> {
-    const [server, { name }, { gated }] = [this.#parts, method, client];
+    const server = this.#parts;
+    const { name } = method;
+    const { gated } = client;
     const call = new Call(method, client, protocol, headers);
     const isLasting = method.isStream || name === "Lock" || name === "Campaign";
     if (isLasting) this.#lasting.add(call);

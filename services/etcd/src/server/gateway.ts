@@ -109,7 +109,9 @@ const LONG_INTEGER = /^-?[1-9]\d{15,}$/;
  */
 function parseExactly(text: string, { fieldsMax }: RequestLimits) {
   if (!/\d{16}/.test(text)) return parseUntrustedJson(text);
-  let [exact, end, tokens] = ["", 0, 0];
+  let exact = "";
+  let end = 0;
+  let tokens = 0;
   for (const { 0: token, index } of text.matchAll(STRING_OR_NUMBER)) {
     // The splitter counts only the values that follow a separator. Each of them can have a name.
     if (++tokens > 2 * VALUES_PER_FIELD * fieldsMax) throw tooManyFields(fieldsMax);

@@ -4,7 +4,8 @@ import { Status } from "../wire/status.ts";
 import type { Call } from "./call.ts";
 import { ETCD_VERSION } from "./cluster.ts";
 
-const [SERVING, SERVICE_UNKNOWN] = [1, 3];
+const SERVING = 1;
+const SERVICE_UNKNOWN = 3;
 
 /** Answers a health or version probe with an HTTP status and a body. Returns undefined if the path is not a probe. */
 export function probe(

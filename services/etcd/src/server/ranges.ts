@@ -112,7 +112,9 @@ async function despiteCompactions(request: RangeMessage, context: Context, read:
 async function readByKey(request: RangeMessage, context: Context, hold: Hold): Promise<List> {
   const { call, server } = context;
   const parts: Uint8Array[] = [];
-  let [kvs, bytes, restCount]: [readonly object[], number, number] = [[], 0, 0];
+  let kvs: readonly object[] = [];
+  let bytes: number = 0;
+  let restCount: number = 0;
   let restKey: Uint8Array | undefined;
   const { count, more, revision } = await readInSlices(request, context, (keys, isLast) => {
     if (isLast && bytes === 0) {
@@ -154,9 +156,12 @@ interface Sorted {
  */
 async function readSorted(request: RangeMessage, context: Context, hold: Hold): Promise<List> {
   const { server } = context;
-  const [target, order] = [SORT_TARGETS[request.sortTarget]!, SORT_ORDERS[request.sortOrder]];
-  const [words, given] = [orderWords(request), numberOf(request.limit)];
-  const [limit, sign] = [given > 0 ? given : Infinity, order === "DESCEND" ? -1 : 1];
+  const target = SORT_TARGETS[request.sortTarget]!;
+  const order = SORT_ORDERS[request.sortOrder];
+  const words = orderWords(request);
+  const given = numberOf(request.limit);
+  const limit = given > 0 ? given : Infinity;
+  const sign = order === "DESCEND" ? -1 : 1;
   const kept: Sorted[] = [];
   let isCut = false;
   const sortAndCut = (): void => {

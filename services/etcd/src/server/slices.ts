@@ -46,7 +46,8 @@ export async function readInSlices(
   take: (keyValues: Reply, isLast: boolean) => Promise<void> | undefined,
 ): Promise<RangeSummary> {
   const { countOnly, key, keysOnly, order, rangeEnd, serializable } = request;
-  const [limit, wanted] = [numberOf(request.limit), numberOf(request.revision)];
+  const limit = numberOf(request.limit);
+  const wanted = numberOf(request.revision);
   let left = countOnly ? 0 : limit > 0 ? Math.min(limit, Number.MAX_SAFE_INTEGER) : Infinity;
   let lastBytes = 0;
   // No limit counts a slice that has arrived here. So this function must end before the call waits again.
@@ -64,7 +65,8 @@ export async function readInSlices(
   let slice = await read(key, request.revision.toString(), serializable ? "stale" : "linearizable");
   const { revision } = slice;
   const at = wanted > 0 ? wanted : revision;
-  let [count, isCut] = [0, false];
+  let count = 0;
+  let isCut = false;
   for (;;) {
     count += slice.count;
     isCut ||= slice.more;

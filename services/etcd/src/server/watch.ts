@@ -11,7 +11,8 @@ import { type Context, messageOf } from "./handler.ts";
 
 /** The watch ID in those responses of a Watch stream that concern no single watch. */
 const NO_WATCH = -1;
-const [NOPUT, NODELETE] = [0, 1];
+const NOPUT = 0;
+const NODELETE = 1;
 const DELETE = 1;
 /** The bytes that each open watch counts against the memory limit for clients, in addition to the bounds of its key range. */
 const WATCH_BYTES = 1024;
@@ -121,12 +122,14 @@ export class ClientStream implements Sink<Uint8Array> {
   async #create(request: WatchCreateMessage): Promise<void> {
     const { call } = this.#context;
     const key = shortBound(textOfBytes(request.key)) || UNBOUNDED;
-    const [range, start] = [rangeOf(key, shortBound(textOfBytes(request.rangeEnd))), numberOf(request.startRevision)];
+    const range = rangeOf(key, shortBound(textOfBytes(request.rangeEnd)));
+    const start = numberOf(request.startRevision);
     const refuse = (revision: number, cancelReason: string): void =>
       this.#respond(revision, { watchId: NO_WATCH, created: true, canceled: true, cancelReason });
     const opening = await this.#readOpening(range, start);
     if (opening instanceof Status) return refuse(this.#revision, reasonOf(opening));
-    const [revision, wanted] = [numberIn(itemsIn(opening)[0]), request.watchId.toString()];
+    const revision = numberIn(itemsIn(opening)[0]);
+    const wanted = request.watchId.toString();
     if (start < 0) return refuse(revision, "etcdserver: mvcc: required revision has been compacted");
     if (isEmpty(range)) return refuse(revision, "mvcc: watcher range is empty");
     if (wanted !== "0" && this.#stream.has(wanted))

@@ -341,7 +341,8 @@ export class Watches {
     if (compare(live, position) <= 0) return live;
     this.#dueBehind.add(group);
     const at = behind.findLastIndex((scan) => compare(scan, position) <= 0);
-    const [nearest, isFull] = [behind[at], behind.length === SCANS_BEHIND_MAX];
+    const nearest = behind[at];
+    const isFull = behind.length === SCANS_BEHIND_MAX;
     if (nearest !== undefined && (isFull || compare(nearest, position) === 0)) return nearest;
     if (isFull) return Object.assign(behind[0]!, position);
     behind.splice(at + 1, 0, newScan(position.next));

@@ -47,7 +47,8 @@ export class Collector {
    * overwrite them.
    */
   take(length: number): Buffer {
-    const [taken, rest] = [this.#buffer.subarray(0, length), this.#buffer.subarray(length, this.#length)];
+    const taken = this.#buffer.subarray(0, length);
+    const rest = this.#buffer.subarray(length, this.#length);
     this.#length -= length;
     this.#buffer = this.#length === 0 ? EMPTY : detached(rest);
     return detached(taken);

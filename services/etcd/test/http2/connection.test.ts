@@ -38,7 +38,8 @@ import { IGNORE, OK, TestHost } from "./test-host.ts";
 
 /** Returns a connection after its handshake and the frames `first`. It records the requests, and does not answer them. */
 function connected(...first: readonly Part[]) {
-  const [heads, opened]: [RequestHead[], Http2Stream[]] = [[], []];
+  const heads: RequestHead[] = [];
+  const opened: Http2Stream[] = [];
   const host = new TestHost((head, stream) => {
     heads.push(head);
     opened.push(stream);
@@ -210,7 +211,8 @@ it("streams take turns in the window of their connection", () => {
 
 it("a paused stream gets no further window, and later delivers its body before its end", () => {
   const { host, opened } = connected(OPEN);
-  const [stream, events]: [Http2Stream, unknown[]] = [opened[0]!, []];
+  const stream: Http2Stream = opened[0]!;
+  const events: unknown[] = [];
   stream.listen({ ...IGNORE, onData: ({ length }) => events.push(length), onEnd: () => events.push("end") });
   stream.pause();
   expect([host.exchange(repeat(data(1, FULL), 3), data(1, FULL.subarray(1))), events]).toEqual([[], []]);
@@ -226,7 +228,8 @@ it("a paused stream gets no further window, and later delivers its body before i
 
 it("a paused stream that reads ahead gets the largest window, and later delivers its body in pieces", () => {
   const { host, opened } = connected(OPEN);
-  const [stream, pieces]: [Http2Stream, Buffer[]] = [opened[0]!, []];
+  const stream: Http2Stream = opened[0]!;
+  const pieces: Buffer[] = [];
   const onData = (bytes: Buffer): void => {
     pieces.push(Buffer.from(bytes));
     stream.pause();

@@ -76,7 +76,8 @@ const CONVERSATIONS: readonly (readonly Buffer[])[] = [
 const FRAMES = CONVERSATIONS.flat();
 
 function withChangedByte(bytes: Buffer, rng: Rng): Buffer {
-  const [copy, at] = [Buffer.from(bytes), rng.integer(bytes.length)];
+  const copy = Buffer.from(bytes);
+  const at = rng.integer(bytes.length);
   copy[at] = rng.pick([0, 1, 127, 255, rng.integer(256), copy[at]! ^ (1 << rng.integer(8))]);
   return copy;
 }

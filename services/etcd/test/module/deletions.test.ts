@@ -48,13 +48,15 @@ it("during large deletions and revocations, reads, leases, histories and watches
   const ranges = [ALL_KEYS, rangeOf("k00290"), rangeOf("k00001"), rangeOf("k0027", "k0028"), rangeOf("z")];
   fc.assert(
     fc.property(fc.array(command, { minLength: 6, maxLength: 12 }), (steps) => {
-      const [driver, model] = [new EtcdDriver({ config: SLOW }), new Model()];
+      const driver = new EtcdDriver({ config: SLOW });
+      const model = new Model();
       const watcher = new Watcher(driver);
       const watches = ranges.map((range) => ({ range, start: 2, events: watcher.add(range, 0) }));
       const counts = new Map<number, number>();
       const run = (given: readonly string[]): void => {
         const words = given[0] === "ETCD.COMPACT" ? [...given, String(model.revision)] : given;
-        const [reply, { length }] = [driver.run(...words), model.events];
+        const reply = driver.run(...words);
+        const { length } = model.events;
         if (reply.kind !== "error") model.apply(words);
         if (words.includes("LAZY") && itemsIn(reply)[1]?.kind === "null")
           counts.set(model.revision, model.events.length - length);
@@ -65,7 +67,8 @@ it("during large deletions and revocations, reads, leases, histories and watches
       for (const [at, commands] of steps.entries()) {
         driver.time += 600;
         for (const words of commands) run(words);
-        const [first, last] = [Math.max(1, driver.status("compacted")), model.revision];
+        const first = Math.max(1, driver.status("compacted"));
+        const last = model.revision;
         expect(driver.status("revision")).toBe(last);
         for (const revision of new Set([Math.max(first, last - 2), Math.max(first, last - 1), last]))
           expect(JSON.stringify(driver.keys("\0", "END", "\0", "REVISION", revision))).toBe(
@@ -77,7 +80,8 @@ it("during large deletions and revocations, reads, leases, histories and watches
         expect(versions.filter(({ modRevision }) => modRevision > first).reverse()).toEqual(
           model.eventsIn(rangeOf("k00290"), first + 1).map(({ after }) => after),
         );
-        const [range, start] = [ranges[at % ranges.length]!, Math.max(first + 1, last - 1)];
+        const range = ranges[at % ranges.length]!;
+        const start = Math.max(first + 1, last - 1);
         watches.push({ range, start, events: watcher.add(range, start) });
         watcher.run();
         // No watch has a part of a revision.
@@ -109,7 +113,8 @@ it("during large deletions and revocations, reads, leases, histories and watches
 it("a large deletion delays only the watches and the progress that it concerns, and keeps the order of its keys", () => {
   const driver = withKeys(400);
   const watcher = new Watcher(driver);
-  const [inside, outside] = [watcher.add(rangeOf("k", "l"), 0), watcher.add(rangeOf("z"), 0)];
+  const inside = watcher.add(rangeOf("k", "l"), 0);
+  const outside = watcher.add(rangeOf("z"), 0);
   driver.must("", "ETCD.DELETE k END l LAZY", "ETCD.PUT z 1");
   watcher.stream.requestProgress();
   watcher.run();

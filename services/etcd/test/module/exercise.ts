@@ -84,7 +84,8 @@ export function watches(context: ExerciseContext, host: WorkloadHost, canary: Ca
       add: (page) => pages.push(page),
       discard: () => pages.splice(0),
       send(id) {
-        const [story, events] = [own[Number(id)]!, pages.flat()];
+        const story = own[Number(id)]!;
+        const events = pages.flat();
         if (pages.length > 1) counts["watch pages"]++;
         pages = [];
         if (events.length === 0) return;
@@ -117,11 +118,14 @@ export function watches(context: ExerciseContext, host: WorkloadHost, canary: Ca
       ? running.toSorted((one, other) => other.index - one.index)[0]
       : running.length > 0 && rng.pick(running);
     if (!replica) return yield* client.sleep(20);
-    const [{ machine }, server, state] = [replica, serverOf(replica), { isCongested: false }];
+    const { machine } = replica;
+    const server = serverOf(replica);
+    const state = { isCongested: false };
     const stream = server.watches.open(sinkOf(own, state));
     for (const [id, story] of own.entries()) {
       if (story.compacted !== undefined) continue;
-      const [{ next: start, range }, opening] = [story, server.read(openingWords(story.range, story.next), "", 0)!];
+      const { next: start, range } = story;
+      const opening = server.read(openingWords(story.range, story.next), "", 0)!;
       if (start > 0) counts["watch resumed"]++;
       else story.start = story.next = numberIn(itemsIn(opening)[0]) + 1;
       stream.add(String(id), { range, start, wantsPrevious: true, wantsProgress: true }, opening);

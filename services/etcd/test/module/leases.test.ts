@@ -45,14 +45,16 @@ function outage(driver: EtcdDriver, ms: number): void {
 }
 
 it("an outage of any length takes at most a third of the time that a lease has left, and half a second", () => {
-  const [beforeMs, outageMs] = [fc.nat(9000), fc.oneof(fc.nat(12_000), fc.nat(1e9))];
+  const beforeMs = fc.nat(9000);
+  const outageMs = fc.oneof(fc.nat(12_000), fc.nat(1e9));
   fc.assert(
     fc.property(beforeMs, outageMs, (before, ms) => {
       const driver = withLease();
       driver.passDeadlines(before);
       outage(driver, ms);
       // The last update was set when the lease had up to a third more.
-      const [left, lost] = [10_000 - before, Math.ceil((10_000 - before) / 3) + 500];
+      const left = 10_000 - before;
+      const lost = Math.ceil((10_000 - before) / 3) + 500;
       driver.passDeadlines(left - lost);
       expect(driver.names).toEqual(["a", "b", "c"]);
       driver.passDeadlines(lost);
@@ -184,7 +186,8 @@ it.each([1, 100])("the expired leases of tenants take turns in commits that are 
 });
 
 it("an update for which a commit has no room runs only once it is late", () => {
-  const [driver, update] = [withEndingLeases(), vi.spyOn(Leases.prototype, "updateClock")];
+  const driver = withEndingLeases();
+  const update = vi.spyOn(Leases.prototype, "updateClock");
   driver.commit([], (driver.time += 1));
   expect(update).toHaveBeenCalledTimes(1);
   driver.commit([], (driver.time += 50));
@@ -192,7 +195,8 @@ it("an update for which a commit has no room runs only once it is late", () => {
 });
 
 it("the check of a lease that must wait counts as work of its commit", () => {
-  const [driver, mustWait] = [withEndingLeases(), vi.spyOn(Store.prototype, "mustWait")];
+  const driver = withEndingLeases();
+  const mustWait = vi.spyOn(Store.prototype, "mustWait");
   mustWait.mockImplementation(function (this: Store) {
     // The real check reads more than 256 keys before it says so.
     this.context.meter.step(4 * 256);

@@ -23,7 +23,7 @@ const command = fc.oneof(
 
 function eventsFrom(driver: EtcdDriver, first: number): unknown[] {
   const events: unknown[] = [];
-  for (let [next, skipped] = [first, 0]; next <= driver.status("revision"); ) {
+  for (let next = first, skipped = 0; next <= driver.status("revision"); ) {
     const page = itemsIn(driver.read("ETCD.EVENTS", "\0", "END", "\0", "FROM", next, "SKIP", skipped, "PREVIOUS"));
     for (const [after, before] of itemsIn(page[4]).map(itemsIn))
       events.push({ after: keyValueIn(after), before: keyValueIn(before) });
@@ -37,10 +37,8 @@ it("reads, events and histories equal a model at each kept revision, and a compa
   const steps = fc.array(fc.tuple(command, fc.constantFrom(0, 0, 400, 1100)), { minLength: 20, maxLength: 60 });
   fc.assert(
     fc.property(steps, (all) => {
-      const [driver, model] = [
-        new EtcdDriver({ config: { backgroundStepsPerCommit: 50, backgroundStepsPerStep: 1 } }),
-        new Model(),
-      ];
+      const driver = new EtcdDriver({ config: { backgroundStepsPerCommit: 50, backgroundStepsPerStep: 1 } });
+      const model = new Model();
       for (const [given, pauseMs] of all) {
         const words = given[0] === "ETCD.COMPACT" ? given.with(1, String(model.revision - Number(given[1]))) : given;
         driver.time += pauseMs;
@@ -119,7 +117,8 @@ it("a transaction that puts a key and then deletes it gives two events, both wit
 });
 
 it("the pages of a large revision have each event once", () => {
-  const [driver, model] = [new EtcdDriver(), new Model()];
+  const driver = new EtcdDriver();
+  const model = new Model();
   for (const words of [...putsOf("k", 1300), ["ETCD.DELETE", "k", "END", "l"], ["ETCD.PUT", "z", "1"]]) {
     driver.run(...words);
     model.apply(words);

@@ -34,7 +34,8 @@ it("no revision repeats after restores of any backups, if a cluster writes at mo
       first.must("", "PING");
       // Its backup has no etcd keys yet.
       const backups = [first];
-      let [now, seen] = [NOON, 1000];
+      let now = NOON;
+      let seen = 1000;
       for (const { afterMs, from, writes } of restores) {
         const driver = restored(backups[from % backups.length]!, `d${backups.length}`, (now += afterMs));
         expect(driver.status("compacted")).toBeGreaterThan(seen);

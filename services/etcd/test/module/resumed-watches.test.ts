@@ -52,7 +52,8 @@ it(`${WATCHES} resumed watches of many keys share their passes over ${EVENTS} ev
 });
 
 it("watches that begin at any revisions, at any moments of the scans, get each event once", () => {
-  const [driver, model] = [new EtcdDriver(), new Model()];
+  const driver = new EtcdDriver();
+  const model = new Model();
   for (let round = 0; round < 40; round++) {
     for (const words of [...putsOf(`${"abc"[round % 3]}`, 70), ["ETCD.DELETE", `a0000${round % 10}`]]) {
       driver.run(...words);

@@ -40,11 +40,9 @@ const textAt = (url: string, init?: RequestInit): Promise<string> =>
  * event.
  */
 export async function traefikSuite(suite: Suite): Promise<void> {
-  const [program, members, [port, backendPort]] = [
-    application("traefik"),
-    await suite.options.start(),
-    await freePorts(2),
-  ];
+  const program = application("traefik");
+  const members = await suite.options.start();
+  const [port, backendPort] = await freePorts(2);
   const backend = createServer((request, response) => response.end(`served ${request.url}`));
   await once(backend.listen(backendPort, "127.0.0.1"), "listening");
   atEnd(() => backend.close().closeAllConnections());
@@ -55,7 +53,8 @@ export async function traefikSuite(suite: Suite): Promise<void> {
     `--providers.etcd.endpoints=${members.urls.map((url) => new URL(url).host).join()}`,
   ]);
   await withEachKill(suite, members, async (when, name, client) => {
-    const [router, page] = [`traefik/http/routers/${name}`, () => textAt(`http://127.0.0.1:${port}/${name}`)];
+    const router = `traefik/http/routers/${name}`;
+    const page = () => textAt(`http://127.0.0.1:${port}/${name}`);
     await client.put(`${router}/service`, "shop");
     await client.put(`${router}/rule`, `Path(\`/${name}\`)`);
     await suite.check(`a new route serves ${when}`, /^200 served/, page, PATIENCE_SECONDS);
@@ -69,7 +68,9 @@ export async function traefikSuite(suite: Suite): Promise<void> {
  * locations of objects there.
  */
 export async function seaweedfsSuite(suite: Suite): Promise<void> {
-  const [program, members, bucket] = [application("seaweedfs", "weed"), await suite.options.start(), "shop"];
+  const program = application("seaweedfs", "weed");
+  const members = await suite.options.start();
+  const bucket = "shop";
   const filer = `[etcd]\nenabled = true\nservers = "${members.urls.map((url) => new URL(url).host).join()}"`;
   const options = { endpoint: await startSeaweedfs(program, { bucket, filer }), env: S3_KEY };
   const send = (request: Omit<Parameters<typeof sendToS3>[0], "bucket">): Promise<string> =>
@@ -93,7 +94,9 @@ export async function seaweedfsSuite(suite: Suite): Promise<void> {
 
 /** Tests two Vault servers, which keep their secrets in etcd, and elect the active server with a lock. */
 export async function vaultSuite(suite: Suite): Promise<void> {
-  const [program, members, ports] = [application("vault"), await suite.options.start(), await freePorts(4)];
+  const program = application("vault");
+  const members = await suite.options.start();
+  const ports = await freePorts(4);
   const headers: Record<string, string> = {};
   const ask = (at: number, path: string, body?: object): Promise<string> =>
     textAt(`http://127.0.0.1:${ports[at]}/v1/${path}`, {
@@ -115,7 +118,8 @@ export async function vaultSuite(suite: Suite): Promise<void> {
   };
   const activeSince = async (): Promise<string> => /"active_time":"[^"]+"/.exec(await ask(0, "sys/leader"))![0];
 
-  const [first] = [await start(0), await start(1)];
+  const first = await start(0);
+  await start(1);
   const secrets: Json = JSON.parse((await ask(0, "sys/init", { secret_shares: 1, secret_threshold: 1 })).slice(4));
   headers["x-vault-token"] = secrets.root_token;
   for (const [at, [role, status]] of [["active", /^200/] as const, ["a standby", /^429/] as const].entries()) {
@@ -123,7 +127,8 @@ export async function vaultSuite(suite: Suite): Promise<void> {
     await suite.check(`server ${at + 1} becomes ${role}`, status, () => ask(at, "sys/health"), PATIENCE_SECONDS);
   }
   await ask(0, "sys/mounts/secret", { type: "kv" });
-  const [since, names] = [await activeSince(), [] as string[]];
+  const since = await activeSince();
+  const names = [] as string[];
   await withEachKill(suite, members, async (when, name) => {
     names.push(name);
     await suite.check(`a secret is written ${when}`, /^204/, () => ask(0, `secret/${name}`, { word: name }));

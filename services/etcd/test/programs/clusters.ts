@@ -47,7 +47,8 @@ export async function startQuorate(
  * do.
  */
 export async function startEtcd(): Promise<Members> {
-  const [ports, folder] = [await freePorts(2 * INDEXES.length), temporaryDirectory("etcd")];
+  const ports = await freePorts(2 * INDEXES.length);
+  const folder = temporaryDirectory("etcd");
   const peerOf = (index: number): string => `https://127.0.0.1:${ports[2 * index + 1]}`;
   const members = INDEXES.map((index) => {
     const url = `http://127.0.0.1:${ports[2 * index]}`;

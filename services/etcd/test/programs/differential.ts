@@ -20,10 +20,14 @@ const ROUND = 100;
  * two restarts. The rounds cycle through the nine combinations of three members and three ways to send a request. Both numbers
  * are coprime to nine, so bursts and restarts occur with every combination.
  */
-const [BURST_PERIOD, RESTART_PERIOD] = [11, 46];
-const [BURST_WRITES, BURST_BYTES] = [40, 256 * 1024];
+const BURST_PERIOD = 11;
+const RESTART_PERIOD = 46;
+const BURST_WRITES = 40;
+const BURST_BYTES = 256 * 1024;
 const TRANSPORTS = ["grpc", "strings", "numbers"] as const;
-const [LARGE_KEYS, LARGE_SPAN, REQUESTS_PER_LARGE_ROUND] = [30_000, 4000, 5000];
+const LARGE_KEYS = 30_000;
+const LARGE_SPAN = 4000;
+const REQUESTS_PER_LARGE_ROUND = 5000;
 
 /**
  * The keys that the random requests use. There are at most twelve, because with more keys etcd's sort is not stable, and the
@@ -243,7 +247,8 @@ class Side {
    * member that this round will use, killing all members, and stopping that one member gracefully.
    */
   async restart(number: number): Promise<void> {
-    const [members, kind] = [this.#members, Math.floor(number / RESTART_PERIOD) % 3];
+    const members = this.#members;
+    const kind = Math.floor(number / RESTART_PERIOD) % 3;
     const victims = kind === 1 ? [...members.urls.keys()] : [number % members.urls.length];
     await Promise.all(victims.map((index) => (kind === 2 ? members.stop(index) : members.kill(index))));
     await Promise.all(victims.map((index) => members.start(index)));
@@ -268,7 +273,8 @@ class Side {
         await (isGrpc ? this.#client.attempt(method, json) : postToGateway(this.#url, method, json, transport)),
       );
     }
-    const [stream, kvs] = [this.#client.open(method, json, true), [] as Json[]];
+    const stream = this.#client.open(method, json, true);
+    const kvs = [] as Json[];
     try {
       let last: Json;
       for (let part = await stream.next(); part !== undefined; part = await stream.next())
@@ -327,7 +333,8 @@ class Comparison {
    * responses or watch events.
    */
   async round(arbitrary: fc.Arbitrary<Json>, comparableEvents = (result: Json): Json => result): Promise<void> {
-    const [number, sides] = [this.#rounds++, this.#sides];
+    const number = this.#rounds++;
+    const sides = this.#sides;
     const [{ compaction, requests, watches }] = fc.sample(arbitrary, { numRuns: 1, seed: 1_000_000 * SEED + number });
     if (number % RESTART_PERIOD === RESTART_PERIOD - 1) await this.#restart(number);
     this.#present = await this.#compare("the revision", (side) => side.begin(number));

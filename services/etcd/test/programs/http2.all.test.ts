@@ -60,7 +60,8 @@ describe.runIf(WITH_LARGE_PROGRAMS)("h2spec", () => {
 
 it.runIf(hasCurl).each(["http", "https"])("curl uses the gateway and the probes with %s", async (scheme) => {
   const { url } = await serverWith(scheme);
-  const [key, value] = [btoa("a"), btoa("x".repeat(90_000))];
+  const key = btoa("a");
+  const value = btoa("x".repeat(90_000));
   expect(await curl(`${url}/v3/kv/put`, "-d", JSON.stringify({ key, value }))).toMatch(/"revision":"2".* 2 200$/);
   expect(await curl(`${url}/v3/kv/range`, "-d", JSON.stringify({ key }))).toContain(value);
   expect(await curl(`${url}/readyz`)).toBe('{"health":"true","reason":""} 2 200');
@@ -84,7 +85,8 @@ async function behindHaproxy(): Promise<string> {
 
 it.runIf(hasHaproxy)("HAProxy forwards calls, errors and watches with HTTP/2", async () => {
   const client = await TestClient.connect(await behindHaproxy());
-  const [watch, value] = [await client.watch({ key: "a" }), "x".repeat(300_000)];
+  const watch = await client.watch({ key: "a" });
+  const value = "x".repeat(300_000);
   await client.put("a", value);
   expect([(await watch.next()).events[0].kv.value, ...(await client.values())]).toEqual([value, value]);
   expect(await client.attempt("Put", {})).toEqual({ code: 3, message: "etcdserver: key is not provided" });
@@ -116,7 +118,8 @@ it("a response of 100 MiB reaches a slow reader through an account of 16 MiB, an
   const bytes = request.encode({ key: Buffer.of(0), rangeEnd: Buffer.of(0) }).finish();
   const stream = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" });
   const trailers = once(stream.end(Buffer.concat([frameHead(bytes.length), bytes])), "trailers");
-  let [announced, received] = [0, -5];
+  let announced = 0;
+  let received = -5;
   for await (const chunk of stream) {
     announced ||= chunk.readUInt32BE(1);
     received += chunk.length;

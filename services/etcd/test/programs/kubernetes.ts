@@ -11,7 +11,8 @@ import { kubernetes } from "./tools.ts";
 
 /** Prepares a Kubernetes control plane without nodes, and returns helpers that start its programs and run `kubectl`. */
 async function controlPlane(suite: Suite) {
-  const [[port], token] = [await freePorts(1), randomBytes(16).toString("hex")];
+  const [port] = await freePorts(1);
+  const token = randomBytes(16).toString("hex");
   const write = (name: string, content: string | Buffer): void => writeFileSync(join(suite.folder, name), content);
   const cluster = { server: `https://127.0.0.1:${port}`, "certificate-authority": "certs/apiserver.crt" };
   write(
@@ -104,7 +105,8 @@ export async function apiserverSuite(suite: Suite): Promise<void> {
 
 /** Tests the move of a Kubernetes control plane from etcd to Quorate, with the steps of docs/etcd-migration.md. */
 export async function migrationSuite(suite: Suite): Promise<void> {
-  const [source, target] = [await startEtcd(), await startQuorate()];
+  const source = await startEtcd();
+  const target = await startQuorate();
   const { command, count, kubectl, startControllers, startServer } = await controlPlane(suite);
   const server = await startServer(source, "kube-apiserver is ready on etcd");
   const controllers = await startControllers();

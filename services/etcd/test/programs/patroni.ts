@@ -10,7 +10,9 @@ const POSTGRES = "/usr/lib/postgresql";
 export async function patroniSuite(suite: Suite): Promise<void> {
   if (!existsSync(POSTGRES)) throw new Error("PostgreSQL is missing; install Debian's package postgresql");
   const programs = join(POSTGRES, readdirSync(POSTGRES).sort().at(-1)!, "bin");
-  const [members, ports, { folder }] = [await suite.options.start(), await freePorts(4), suite];
+  const members = await suite.options.start();
+  const ports = await freePorts(4);
+  const { folder } = suite;
   // PostgreSQL refuses to run as root, and the other user may not reach the checkout.
   const asUser = process.getuid?.() === 0 ? ["setpriv", "--reuid=nobody", "--regid=nogroup", "--clear-groups"] : [];
   chmodSync(folder, 0o777);

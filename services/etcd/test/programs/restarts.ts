@@ -7,7 +7,8 @@ import { load } from "./tools.ts";
  * During a rolling restart, how long each member stays down, and the pause after it is up again. Together they are longer than
  * the lease of the lock that the test client holds, so the client keeps the lock only if it can renew the lease.
  */
-const [DOWN_MS, UP_MS] = [2000, 2000];
+const DOWN_MS = 2000;
+const UP_MS = 2000;
 
 export async function restartsSuite(suite: Suite): Promise<void> {
   for (const signal of ["SIGTERM", "SIGKILL"] as const) {
@@ -17,7 +18,8 @@ export async function restartsSuite(suite: Suite): Promise<void> {
 }
 
 async function rollingRestart(suite: Suite, signal: "SIGTERM" | "SIGKILL"): Promise<void> {
-  const [program, members] = [load(), await suite.options.start()];
+  const program = load();
+  const members = await suite.options.start();
   const output = await suite.beside([program, members.urls.join(), "hold"], async () => {
     for (const index of members.urls.keys()) {
       await pause(UP_MS);

@@ -11,7 +11,8 @@ import { Suite } from "./suite.ts";
 import { robustness, TOOLS } from "./tools.ts";
 
 const MEMBERS = [0, 1, 2];
-const [POLL_MS, PATIENCE_MS] = [100, 120_000];
+const POLL_MS = 100;
+const PATIENCE_MS = 120_000;
 /** The number of etcd revisions that the load generator must write before a fault is injected, and again after the fault. */
 const REVISIONS = 50;
 const LOST_REVISION = 40;
@@ -89,7 +90,9 @@ function readOptions(): { readonly runs: number; readonly syncDelayMs: number } 
   return process.exit(2);
 }
 
-const [{ runs, syncDelayMs }, program, entry] = [readOptions(), robustness(), (await quorateCommand())[1]!];
+const { runs, syncDelayMs } = readOptions();
+const program = robustness();
+const entry = (await quorateCommand())[1]!;
 const suite = new Suite({ start: startQuorate, victim: undefined });
 let riders = 0;
 
@@ -135,7 +138,8 @@ function plantLostEvent(): void {
 }
 
 for (let number = 0; number < runs; number++) {
-  const [[name, fault], traffic] = [FAULTS[number % FAULTS.length]!, TRAFFICS[number % TRAFFICS.length]!];
+  const [name, fault] = FAULTS[number % FAULTS.length]!;
+  const traffic = TRAFFICS[number % TRAFFICS.length]!;
   const [verdict, output] = await run(traffic, fault);
   suite.count(`${traffic}, ${name}: ${verdict}`, verdict.startsWith("valid"), output);
 }

@@ -5,7 +5,8 @@ import { join } from "node:path";
 import { pause, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import type { Members } from "./clusters.ts";
 
-const [START_MS, END_MS] = [120_000, 400_000];
+const START_MS = 120_000;
+const END_MS = 400_000;
 
 export interface SuiteOptions {
   /** Starts the members under test. */

@@ -37,7 +37,8 @@ function installed(path: string, install: (target: string) => void): string {
 function goModule(): string {
   const folder = join(TOOLS, "go");
   for (const name of ["load", "robustness"]) cpSync(join(HERE, "go", name), join(folder, name), { recursive: true });
-  const [tests, list] = [`go.etcd.io/etcd/tests/v3 v${ETCD_VERSION}`, join(folder, "go.sum")];
+  const tests = `go.etcd.io/etcd/tests/v3 v${ETCD_VERSION}`;
+  const list = join(folder, "go.sum");
   if (existsSync(list) && readFileSync(list, "utf8").includes(tests)) return folder;
   rmSync(join(folder, "go.mod"), { force: true });
   run(folder, "go", "mod", "init", "programs");

@@ -27,7 +27,8 @@ const messageOf = async (client: TestClient, method: string, request: object = {
 
 it("users have the keys of their roles, only root administers, and AuthDisable opens the cluster again", async () => {
   const { as, client, replica } = await withAuth();
-  const [root, app] = [await as("root"), await as("app")];
+  const root = await as("root");
+  const app = await as("app");
   expect(await messageOf(client, "Range", { key: "/app/a" })).toBe("user name is empty");
   await expect(as("app", "wrong")).rejects.toThrow(/authentication failed/);
   await app.put("/app/a", "1");
@@ -67,7 +68,8 @@ it("AuthEnable needs a root with its role, and AuthDisable does not open a clust
 
 it("a new password ends tokens and streams, and a revoked role ends a watch before its next event", async () => {
   const { as } = await withAuth();
-  const [root, app] = [await as("root"), await as("app")];
+  const root = await as("root");
+  const app = await as("app");
   await expect(app.watch({ key: "/other" })).rejects.toThrow(
     "rpc error: code = PermissionDenied desc = etcdserver: permission denied",
   );
@@ -118,7 +120,8 @@ it("a tenant watches only its own keys, and its ended token does not reach those
   for (const line of ["USER.RULES default on", "TENANT.SET shop", "USER.SET ann PASSWORD secret +@all TENANT shop"])
     await run(line);
   const ann = await TestClient.connect(url, { user: { name: "ann", password: "secret" } });
-  const [own, others] = [await ann.watch({ key: "a" }), await client.watch({ key: "a" })];
+  const own = await ann.watch({ key: "a" });
+  const others = await client.watch({ key: "a" });
   for (const [writer, value] of [
     [client, "cluster"],
     [ann, "shop"],

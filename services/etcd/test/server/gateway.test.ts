@@ -33,7 +33,8 @@ it("the gateway reads each 64-bit integer exactly, as a number and as a string",
   const { url } = await openServer();
   const ids = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n }).filter((id) => id !== 0n);
   // Digits and quotes inside strings are no numbers.
-  const [key, other] = ["1234567890123456", JSON.stringify('"\\ 12345678901234567890')];
+  const key = "1234567890123456";
+  const other = JSON.stringify('"\\ 12345678901234567890');
   await fc.assert(
     fc.asyncProperty(ids, fc.boolean(), async (id, isQuoted) => {
       const ID = isQuoted ? `"${id}"` : id;

@@ -77,7 +77,8 @@ it("a request of many small fields is refused before it becomes objects", async 
   const refusal = expect.stringMatching(/more than 8192 fields/);
   await expect(opened.client.raw.call("Txn", nested)).rejects.toMatchObject({ message: refusal });
   // The field 15, which no message has.
-  const [session, unknown] = [sessionOf(opened), framed(Buffer.alloc(20_000, Buffer.from([8 * 15, 0])))];
+  const session = sessionOf(opened);
+  const unknown = framed(Buffer.alloc(20_000, Buffer.from([8 * 15, 0])));
   for (const method of METHODS.keys()) expect(await statusOf(session, method, unknown), method).toBe("3");
   const { responses } = opened.client.raw.open("Watch", { createRequest: { ...ALL, filters: Array(10_000).fill(0) } });
   await expect(responses.next()).rejects.toMatchObject({ message: refusal });
@@ -125,7 +126,8 @@ it.each([
 ])("a client with many %s is disconnected at the memory limit, and no other is", async (_, open) => {
   const opened = await openServer({ clientMemoryBytes: 4_000_000 });
   await Promise.all(putsOf("k", 200, "x".repeat(1000)).map(opened.run));
-  const [watch, session] = [await opened.client.watch({ key: "after" }), sessionOf(opened)];
+  const watch = await opened.client.watch({ key: "after" });
+  const session = sessionOf(opened);
   for (let count = 0; count < 800; count++) open(session);
   await closed(session);
   await opened.client.put("after");
@@ -262,7 +264,11 @@ it("DATA frames of one byte take little memory while their call is paused", asyn
     ...{ ":method": "POST", ":scheme": "http", ":authority": "localhost" },
     ...{ ":path": "/grpc.health.v1.Health/Watch", "content-type": "application/grpc" },
   }).flatMap(([name, value]) => [0, name.length, ...Buffer.from(name), value.length, ...Buffer.from(value)]);
-  const [DATA, HEADERS, SETTINGS, PING, END_HEADERS] = [0, 1, 4, 6, 4];
+  const DATA = 0;
+  const HEADERS = 1;
+  const SETTINGS = 4;
+  const PING = 6;
+  const END_HEADERS = 4;
   const bytes = Buffer.concat([
     Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"),
     frame(SETTINGS, 0, 0, Buffer.alloc(0)),

@@ -330,7 +330,8 @@ class WorkMeter {
 }
 
 it("requests that wait behind unread responses take turns when one frame releases them all", async () => {
-  const [calls, requests] = [30, 3000];
+  const calls = 30;
+  const requests = 3000;
   const attacker = await new Attacker().signIn();
   const { path, request } = METHODS.get("Watch")!;
   const create = request.encode({ createRequest: { key: join("watched") } }).finish();
@@ -449,7 +450,8 @@ it("renewals that arrive together wait only once for the other backlogs of their
 
 /** Makes each decoding of a request take 10 ms, and counts them. */
 function slowDecoding(): WorkMeter {
-  const [meter, { decode }] = [new WorkMeter(), Grpc.prototype];
+  const meter = new WorkMeter();
+  const { decode } = Grpc.prototype;
   atEnd(() => void (Grpc.prototype.decode = decode));
   Grpc.prototype.decode = function (this: Grpc, bytes) {
     meter.add(1);
@@ -496,7 +498,9 @@ it("a backlog of large requests is split in turns", async () => {
     repeat(data(3, Buffer.alloc(size / 32)), 32),
   );
   await attacker.send(data(3, repeat(frameHead(0), 20)), repeat(large, 12));
-  const [decoded, split, { onData }] = [slowDecoding(), new WorkMeter(), Call.prototype];
+  const decoded = slowDecoding();
+  const split = new WorkMeter();
+  const { onData } = Call.prototype;
   atEnd(() => void (Call.prototype.onData = onData));
   Call.prototype.onData = function (this: Call, bytes) {
     split.add(bytes.length);

@@ -49,7 +49,8 @@ it.each([
   ["ends with an error if a compaction passes its revision", true],
 ])("a long list waits for its client, and then %s", async (_, compacts) => {
   const { client, metric, url } = await withLongList();
-  const [session, { path, request, response }] = [connect(url), METHODS.get("Range")!];
+  const session = connect(url);
+  const { path, request, response } = METHODS.get("Range")!;
   atEnd(() => session.destroy());
   const stream = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" });
   const bytes = request.encode({ key: Buffer.of(0), rangeEnd: Buffer.of(0) }).finish();
@@ -107,7 +108,8 @@ it("a sorted or filtered range in slices equals the same range in a transaction"
     fc.asyncProperty(options, async (chosen) => {
       const request = { ...EVERYTHING, ...chosen };
       const { responses } = await client.call("Txn", { success: [{ request_range: request }] });
-      const [own, whole] = [await client.call("Range", request), responses[0].response_range];
+      const own = await client.call("Range", request);
+      const whole = responses[0].response_range;
       const textOf = ({ count, kvs, more }: Json): string => JSON.stringify([count, more, kvs]);
       expect(textOf(own)).toBe(textOf(whole));
     }),

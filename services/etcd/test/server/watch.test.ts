@@ -45,7 +45,8 @@ it.each([false, true])("a large revision arrives whole (fragments: %s)", async (
 
 it("a watcher that does not read holds little memory, delays no other, and later gets all events", async () => {
   const { client, metric, url } = await openServer();
-  const [slow, quick] = [await (await TestClient.connect(url)).watch(EVERYTHING), await client.watch(EVERYTHING)];
+  const slow = await (await TestClient.connect(url)).watch(EVERYTHING);
+  const quick = await client.watch(EVERYTHING);
   for (let count = 0; count < 100; count++) await Promise.all([client.put("a", "x".repeat(100_000)), quick.next()]);
   expect(await metric("watch_lag_revisions")).toBeGreaterThan(80);
   expect(await metric("client_memory_bytes")).toBeLessThan(1_000_000);
@@ -65,7 +66,8 @@ it("without a quorum, only the streams that ask for a leader end", async () => {
   const { client, replica, url } = await openServer();
   const demanding = await TestClient.connect(url);
   demanding.raw.headers["hasleader"] = "true";
-  const [ending, staying] = [await demanding.watch({ key: "a" }), await client.watch({ key: "a" })];
+  const ending = await demanding.watch({ key: "a" });
+  const staying = await client.watch({ key: "a" });
   replica.refuse("no-quorum");
   await expect(ending.next()).rejects.toMatchObject({ code: 14, message: "etcdserver: no leader" });
   replica.refuse(undefined);
@@ -77,7 +79,8 @@ it("a watch from the revision of an import is refused, because the import has no
   const { client, run } = await openServer();
   for (const step of ["BEGIN 900", "KEYS 1 color red 850 900 3 0", "END 1"]) await run(`ETCD.IMPORT ${step}`);
   const watchFrom = (revision: number) => client.watch({ key: "color", start_revision: revision, prev_kv: true });
-  const [refused, next] = [await watchFrom(900), await watchFrom(901)];
+  const refused = await watchFrom(900);
+  const next = await watchFrom(901);
   await client.put("color", "blue");
   expect(await refused.next()).toMatchObject({ canceled: true, compact_revision: "901" });
   expect((await next.next()).events).toMatchObject([{ kv: { value: "blue" }, prev_kv: { value: "red" } }]);

@@ -104,7 +104,9 @@ export async function openGateways(
   addresses: readonly [Address, Address],
 ): Promise<readonly [Gateway, Gateway]> {
   const open = async (at: 0 | 1): Promise<Gateway> => {
-    const [chain, address, other] = [chains[at], addresses[at], addresses[1 - at]!];
+    const chain = chains[at];
+    const address = addresses[at];
+    const other = addresses[1 - at]!;
     const chainId = Number(await chain.request("eth_chainId"));
     const remedy = "give the gateways in the order of the clusters, as quorate bridge deploy has printed them";
     if ((await chain.request("eth_getCode", address, "latest")) === "0x")

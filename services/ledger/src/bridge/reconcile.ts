@@ -90,7 +90,8 @@ async function compare(source: End, target: End): Promise<Pick<Reconciliation, "
   const { address, chain } = source;
   const count = Number(await view(chain, address, "sentCount()", "uint256"));
   const moves = await view<bigint>(chain, address, "moves()", "uint32");
-  const [charged, unsettled] = [new Set<Hex>(), [] as Reconciliation["unsettled"][number][]];
+  const charged = new Set<Hex>();
+  const unsettled = [] as Reconciliation["unsettled"][number][];
   const read = async (index: number): Promise<void> => {
     const call = ["sent(uint256)", `(${TRANSFER},uint32,uint32,bool)`, index] as const;
     const [fields, , lastOn, isRefunded] = await view<[TransferFields, bigint, bigint, boolean]>(

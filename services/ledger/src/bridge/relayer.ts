@@ -26,13 +26,16 @@ const FOLLOW_MS = 2000;
  * because the proof of each message requires a certificate: the members' signatures for the ledger block with that message. A
  * replica collects the signatures for at most 64 such certificates at the same time.
  */
-const [NEW_MAX, OLD_MAX] = [32, 16];
+const NEW_MAX = 32;
+const OLD_MAX = 16;
 /**
  * The interval between two full searches for undelivered messages, which start again at the first message. They also find
  * messages that the relayer has skipped because a replica falsely reported them as delivered.
  */
 const SWEEP_MS = 60_000;
-const [PAUSE_MS_MIN, ROUND_PAUSE_MS_MAX, MESSAGE_PAUSE_MS_MAX] = [250, 30_000, 600_000];
+const PAUSE_MS_MIN = 250;
+const ROUND_PAUSE_MS_MAX = 30_000;
+const MESSAGE_PAUSE_MS_MAX = 600_000;
 /**
  * The pause before the first retry of a message whose delivery transaction has failed, and so has cost the relayer gas. The pause
  * doubles after each such failure, without a limit, which bounds the gas that one message can waste.
@@ -140,7 +143,8 @@ export class Relayer {
    * to whether more new messages may be waiting.
    */
   async round(): Promise<boolean> {
-    const [{ progress }, target] = [this, this.#target];
+    const { progress } = this;
+    const target = this.#target;
     const sent = await this.#source.count("sent");
     // A replica has reported too many messages, so only a search finds the new ones.
     if (sent !== progress.sent && sent < this.#next) this.#sweep.dueAt = 0;
@@ -161,7 +165,9 @@ export class Relayer {
    * for a limited period, so the method also renews it once a quarter of the period has passed.
    */
   async #follow(): Promise<void> {
-    const [{ chain }, target, { now }] = [this.#source, this.#target, this.#options];
+    const { chain } = this.#source;
+    const target = this.#target;
+    const { now } = this.#options;
     for (let seen = ""; ; ) {
       const { term, time, trustSeconds } = await target.trust();
       Object.assign(this.progress, { term, expiresAt: time + trustSeconds });
@@ -198,7 +204,8 @@ export class Relayer {
     const now = this.#options.now();
     if (this.#sweep.next === undefined && now < this.#sweep.dueAt) return [];
     if (this.#sweep.next === undefined) this.#sweep = { next: 1, dueAt: now + SWEEP_MS };
-    const [sweep, first] = [this.#sweep, this.#sweep.next!];
+    const sweep = this.#sweep;
+    const first = this.#sweep.next!;
     const { found, next } = await this.#target.undelivered(first, last, OLD_MAX);
     sweep.next = next > last ? undefined : next;
     for (const [sequence, { dueAt }] of this.#failures) {
@@ -211,7 +218,9 @@ export class Relayer {
   }
 
   async #deliver(sequences: readonly number[]): Promise<void> {
-    const [{ address, chain, chainId }, { gas, signer }, { attempts }] = [this.#target, this.#options, this.progress];
+    const { address, chain, chainId } = this.#target;
+    const { gas, signer } = this.#options;
+    const { attempts } = this.progress;
     const sender = await openSender(chain, chainId, this.#options);
     const problems: string[] = [];
     const deliver = async (sequence: number): Promise<void> => {

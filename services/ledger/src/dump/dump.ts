@@ -76,11 +76,9 @@ export class Dump {
   }
 
   *chunks(report?: (lines: number) => void): Generator<string> {
-    let [chunk, bytes, done]: [Record<Address, { readonly stateDiff: Record<string, string> }>, number, number] = [
-      {},
-      0,
-      0,
-    ];
+    let chunk: Record<Address, { readonly stateDiff: Record<string, string> }> = {};
+    let bytes: number = 0;
+    let done: number = 0;
     for (const line of this.#lines) {
       const [, key, address, first = "", second = "", code = ""] = fieldsOf(line);
       if (chunk[address] === undefined) bytes += 2 * address.length;
@@ -104,9 +102,13 @@ export class Dump {
   }
 
   #read(path: string, progress: Progress): Hex | undefined {
-    const [file, { counts }] = [openSync(path, "r"), this];
-    const [json, { size }] = [new JsonReader(file), fstatSync(file)];
-    let [owner, supply, named]: [string, bigint, Hex | undefined] = ["", 0n, undefined];
+    const file = openSync(path, "r");
+    const { counts } = this;
+    const json = new JsonReader(file);
+    const { size } = fstatSync(file);
+    let owner: string = "";
+    let supply: bigint = 0n;
+    let named: Hex | undefined = undefined;
     const add = (fields: Fields): void => {
       this.#lines.add(fields.join(" "));
       progress("reading", json.position, size);
@@ -137,7 +139,9 @@ export class Dump {
 
   #root(progress: Progress): Hex {
     const accounts = new SortedTrie();
-    let [storage, previous, done] = [new SortedTrie(), "", 0];
+    let storage = new SortedTrie();
+    let previous = "";
+    let done = 0;
     for (const line of this.#lines) {
       const [owner, key, address, first = "", second = "", code = "", root] = fieldsOf(line);
       if (owner + key === previous)

@@ -27,7 +27,8 @@ const linesOf = (values: readonly unknown[]): string => values.map((value) => `$
 
 /** Writes the state after a block, with one line for each account, as in `geth dump`. */
 async function writeState(source: Source, block: number, write: Write, progress: Progress): Promise<void> {
-  let [end, comma] = ["", ""];
+  let end = "";
+  let comma = "";
   for (let page: StatePage | undefined; page?.next !== null; ) {
     page = (await source.request("quorate_getState", quantity(block), page?.next)) as StatePage;
     let text = "";

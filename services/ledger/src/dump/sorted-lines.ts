@@ -39,7 +39,8 @@ export class SortedLines {
     const advance = (rest: Iterator<string>): void => {
       const { done, value: line } = rest.next();
       if (done === true) return;
-      let [low, high] = [0, heads.length];
+      let low = 0;
+      let high = heads.length;
       while (low < high) {
         const middle = (low + high) >> 1;
         if (heads[middle]!.line > line) low = middle + 1;
@@ -67,7 +68,7 @@ export class SortedLines {
 
   *#read(start: number, end: number): Generator<string> {
     const piece = Buffer.allocUnsafe(PIECE_BYTES);
-    for (let [at, rest] = [start, ""]; at < end; ) {
+    for (let at = start, rest = ""; at < end; ) {
       const length = readSync(this.#file, piece, 0, Math.min(PIECE_BYTES, end - at), at);
       const lines = (rest + piece.toString("latin1", 0, length)).split("\n");
       [at, rest] = [at + length, lines.pop()!];

@@ -62,7 +62,8 @@ export class Accounts implements WorldState {
     const record = this.#get(accountKey(address));
     if (record === "") return undefined;
     const fields = new Unpacker(record);
-    const [nonce, balance] = [numberOf(fields.sized()), numberOf(fields.sized())];
+    const nonce = numberOf(fields.sized());
+    const balance = numberOf(fields.sized());
     return { nonce, balance, codeHash: fields.done ? undefined : hexOf(fields.rest()) };
   }
 
@@ -107,9 +108,12 @@ export function applyChanges(
   changes: Changes,
   place: ByteString,
 ): { readonly redo: ByteString; readonly oldBytes: number } {
-  let [keys, redo, oldBytes] = ["", "", 0];
+  let keys = "";
+  let redo = "";
+  let oldBytes = 0;
   const write = (key: ByteString, value: ByteString): void => {
-    const [old, sizedKey] = [ledger.get(key), sized(key)];
+    const old = ledger.get(key);
+    const sizedKey = sized(key);
     // Not `set`, which would remove the record of an empty value.
     ledger.records.put(oldValueKey(key, place), old);
     ledger.set(key, value);

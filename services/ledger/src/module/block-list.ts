@@ -30,7 +30,8 @@ export function readCursor(cursor: string): Resume {
  * more than `steps` steps, or read more than half of the bytes that it was still allowed to read.
  */
 export function watchWork({ context: { meter } }: Ledger, steps: number): () => boolean {
-  const [stepsAtStart, bytesAtStart] = [meter.stepsLeft, meter.readBytesLeft];
+  const stepsAtStart = meter.stepsLeft;
+  const bytesAtStart = meter.readBytesLeft;
   return () => stepsAtStart - meter.stepsLeft > steps || meter.readBytesLeft < bytesAtStart / 2;
 }
 

@@ -143,7 +143,9 @@ export function readTransaction(ledger: Ledger, block: number, index: number): S
   const fields = TRANSACTION_LAYOUT.unpack(from);
   const logs: StoredLog[] = [];
   while (!from.done) {
-    const [address, topics, data] = [from.sized(), from.sized(), from.sized()];
+    const address = from.sized();
+    const topics = from.sized();
+    const data = from.sized();
     logs.push({ address, topics: topics.match(/.{32}/gs) ?? [], data });
   }
   ledger.charge(2 * logs.length);

@@ -30,7 +30,8 @@ function rewardsOf(
     return { gasUsed, tip: decode(ledger, raw).maxPriorityFeePerGas };
   }).sort((one, other) => Number(one.tip - other.tip));
   const total = paid.reduce((sum, { gasUsed }) => sum + gasUsed, 0);
-  let [at, gas] = [0, paid[0]?.gasUsed ?? 0];
+  let at = 0;
+  let gas = paid[0]?.gasUsed ?? 0;
   return percentiles.map((percentile) => {
     while (at < paid.length - 1 && gas < (total * percentile) / 100) gas += paid[++at]!.gasUsed;
     const tip = paid[at]?.tip ?? 0n;
@@ -45,8 +46,10 @@ export function feeHistory(reader: Reader, count: unknown, newest: unknown, give
     throw errors.invalidArgument("the percentiles must be increasing numbers from 0 to 100");
   const last = reader.keptNumber(newest);
   const length = Math.min(Number(quantityParameter(count, "the count")), BLOCKS_MAX, last - head.firstBlock + 1);
-  const [isEnough, { minGasPrice }] = [watchWork(ledger, STEPS_MAX), rulesOf(ledger)];
-  const [gasUsedRatio, reward]: [number[], (readonly string[])[]] = [[], []];
+  const isEnough = watchWork(ledger, STEPS_MAX);
+  const { minGasPrice } = rulesOf(ledger);
+  const gasUsedRatio: number[] = [];
+  const reward: (readonly string[])[] = [];
   while (gasUsedRatio.length < length && !isEnough()) {
     ledger.charge(BLOCK_STEPS + percentiles.length);
     const block = readBlock(ledger, last - gasUsedRatio.length)!;

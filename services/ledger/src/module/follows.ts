@@ -66,7 +66,8 @@ interface Follow {
 function unpackFollows(record: ByteString): Follow[] {
   const follows: Follow[] = [];
   for (const from = new Unpacker(record); !from.done; ) {
-    const [topic, stream] = [from.sized(), from.sized()];
+    const topic = from.sized();
+    const stream = from.sized();
     const owner = unpackOwner(from);
     follows.push({ topic, stream, owner, length: from.varint(), sequence: from.varint() });
   }

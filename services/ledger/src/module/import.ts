@@ -33,7 +33,8 @@ export interface ImportReport {
 }
 
 export function importReport(ledger: Ledger): ImportReport | undefined {
-  const [hash, next] = [ledger.definition.settings.importHash, ledger.get(NEXT_LINK)];
+  const hash = ledger.definition.settings.importHash;
+  const next = ledger.get(NEXT_LINK);
   return hash && { hash, next: next === "" ? null : hexOf(next) };
 }
 

@@ -111,7 +111,8 @@ function repeatersOf(ledger: Ledger, key: ByteString): readonly Sender[] {
  * that has used up its steps could block other people's transactions by submitting them first.
  */
 export function addRepeater(ledger: Ledger, key: ByteString): void {
-  const [sender, known] = [senderOf(ledger), [readParked(ledger, key)!, ...repeatersOf(ledger, key)]];
+  const sender = senderOf(ledger);
+  const known = [readParked(ledger, key)!, ...repeatersOf(ledger, key)];
   if (known.some(({ author }) => author === sender.author) && known.some((each) => isSame(each, sender))) return;
   ledger.set(repeatersKey(key), ledger.get(repeatersKey(key)) + packSender(sender));
 }
@@ -140,7 +141,8 @@ function passOn(ledger: Ledger, key: ByteString, parked: Parked, repeaters: read
  * transaction, it is parked again for that user.
  */
 export function withdraw(ledger: Ledger, key: ByteString): void {
-  const [parked, repeaters] = [readParked(ledger, key), repeatersOf(ledger, key)];
+  const parked = readParked(ledger, key);
+  const repeaters = repeatersOf(ledger, key);
   unpark(ledger, key);
   if (parked !== undefined) passOn(ledger, key, parked, repeaters);
 }

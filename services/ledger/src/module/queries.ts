@@ -140,7 +140,8 @@ const METHODS: Methods = {
     const { blockHash, fromBlock, toBlock } = filter;
     if (blockHash !== undefined && (fromBlock ?? toBlock) !== undefined)
       throw errors.invalidArgument("give either blockHash, or fromBlock and toBlock");
-    const [from, to] = [reader.number(blockHash ?? fromBlock), reader.number(blockHash ?? toBlock)];
+    const from = reader.number(blockHash ?? fromBlock);
+    const to = reader.number(blockHash ?? toBlock);
     if (blockHash !== undefined && from > head.number) throw errors.unknownBlock();
     if (from > to && !isNewest(toBlock)) throw errors.invalidArgument("fromBlock is after toBlock");
     if (from < head.firstBlock) throw errors.historyPruned(head.firstBlock);
@@ -151,7 +152,8 @@ const METHODS: Methods = {
   },
   quorate_getImport: ({ ledger }) => importReport(ledger),
   quorate_getPermissions({ ledger }, address) {
-    const [account, { maySend, mayDeploy }] = [addressParameter(address, "the address"), rulesOf(ledger)];
+    const account = addressParameter(address, "the address");
+    const { maySend, mayDeploy } = rulesOf(ledger);
     return { maySend: maySend(account), mayDeploy: maySend(account) && mayDeploy(account) };
   },
   quorate_getState: (reader, block, cursor) => statePage(reader.ledger, reader.accounts(block), cursor),

@@ -113,7 +113,8 @@ export function decode(ledger: Ledger, [given = ""]: Arguments): Reply {
 }
 
 export function send(ledger: Ledger, [given = "", ...options]: Arguments): Reply {
-  const [parks, mustSucceed] = [word(options[0]) === "park", word(options[0]) === "nofail"];
+  const parks = word(options[0]) === "park";
+  const mustSucceed = word(options[0]) === "nofail";
   if (options.length > (parks || mustSucceed ? 1 : 0)) throw syntaxError();
   const raw = rawArgument(ledger, given);
   const hash = hashOf(raw);

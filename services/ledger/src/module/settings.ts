@@ -3,7 +3,8 @@ import type { Address, Hex } from "@quorate/evm";
 import type { StakeSettings } from "./stake/settings.ts";
 
 /** The default limit of a contract's code size, which is Ethereum's, and the highest limit that a genesis may set. */
-export const [CODE_BYTES_DEFAULT, CODE_BYTES_MAX]: readonly [number, number] = [24_576, 256 * 1024];
+export const CODE_BYTES_DEFAULT: number = 24_576;
+export const CODE_BYTES_MAX: number = 256 * 1024;
 
 /** The state of an account before the first block. */
 export interface Allocation {

@@ -103,13 +103,15 @@ class SimulatedChain {
    * of that transaction holds the call's whole output, even if the call succeeded.
    */
   #run(block: Block, call: unknown, previous: StoredTransaction | undefined): StoredTransaction {
-    const [ledger, state] = [this.#ledger, this.#state];
+    const ledger = this.#ledger;
+    const state = this.#state;
     if (++this.#callCount > CALLS_MAX) throw errors.simulationTooLong(BLOCKS_MAX, CALLS_MAX);
     const gasLeft = block.gasLimit - BigInt(previous?.cumulativeGas ?? 0);
     const simulation = new Simulation(ledger, { state, block }, call, gasLeft);
     const { from, transaction } = simulation;
     if (this.#options.validation) {
-      const [nonce, next] = [transaction.nonce, state.account(from)?.nonce ?? 0n];
+      const nonce = transaction.nonce;
+      const next = state.account(from)?.nonce ?? 0n;
       if (nonce !== next) throw (nonce < next ? errors.nonceTooLow : errors.nonceTooHigh)(nonce, next);
       if (transaction.maxFeePerGas < block.baseFee) throw errors.feeCapTooLow(transaction.maxFeePerGas, block.baseFee);
       checkRules(ledger, transaction, from);

@@ -97,7 +97,8 @@ export class Simulation {
     const { nonce = 0n, balance = 0n } = scene.state.account(this.from) ?? {};
     const given = transactionOf(fields, nonce, Math.min(ledger.definition.settings.transactionGasMax, Number(gasLeft)));
     // If the call has a price, the balance also limits its gas.
-    const [price, left] = [given.maxFeePerGas, balance - given.value];
+    const price = given.maxFeePerGas;
+    const left = balance - given.value;
     const gas = price === 0n || left < 21_000n * price ? given.gas : Math.min(given.gas, Number(left / price));
     this.transaction = { ...given, gas };
   }
@@ -145,7 +146,7 @@ export class Simulation {
   accessList(): object {
     const sizeOf = (list: Transaction["accessList"]) => list.reduce((sum, { slots }) => sum + 1 + slots.length, 0);
     const { block, state } = this.#scene;
-    for (let [used, size] = [this.transaction.accessList, -1]; ; ) {
+    for (let used = this.transaction.accessList, size = -1; ; ) {
       const prestate = new Prestate(state, new Output(this.#ledger));
       const warm = new Set([this.from, this.transaction.to, block.coinbase]);
       const enter = ({ type, to }: TracedCall): void => void (type.startsWith("CREATE") && warm.add(to));

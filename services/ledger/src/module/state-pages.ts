@@ -38,7 +38,8 @@ export interface StatePage {
  */
 function nextKey(ledger: Ledger, prefix: ByteString, after: ByteString): ByteString | undefined {
   ledger.charge(KEY_STEPS);
-  const [from, to] = [after === prefix ? prefix : after + AFTER_PLACES, prefix + "\xff".repeat(34)];
+  const from = after === prefix ? prefix : after + AFTER_PLACES;
+  const to = prefix + "\xff".repeat(34);
   const first = (start: ByteString, end: ByteString) =>
     ledger.records.range({ from: start, to: end, limit: 1 })[0]?.[0];
   const changed = first(oldValueKey(from, ""), oldValueKey(to, ""))?.slice(1, -PLACE_BYTES);
@@ -47,7 +48,8 @@ function nextKey(ledger: Ledger, prefix: ByteString, after: ByteString): ByteStr
 }
 
 function firstFrom(sorted: readonly ByteString[], from: ByteString): ByteString | undefined {
-  let [low, high] = [0, sorted.length];
+  let low = 0;
+  let high = sorted.length;
   while (low < high) {
     const middle = (low + high) >> 1;
     if (sorted[middle]! < from) low = middle + 1;

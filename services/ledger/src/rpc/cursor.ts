@@ -55,7 +55,8 @@ export class Cursor {
   async #blocks(caller: Caller, to: number): Promise<readonly unknown[]> {
     const isOfHeaders = this.interest.kind === "headers";
     const method = isOfHeaders ? "eth_getHeaderByNumber" : "eth_getBlockByNumber";
-    let [items, number]: [unknown[], number] = [[], this.position];
+    let items: unknown[] = [];
+    let number: number = this.position;
     while (number < to && items.length < HASHES_MAX) {
       const block = JSON.parse(await caller.queryLocally(method, [quantity(++number)]));
       // A snapshot or a slow client can leave the cursor behind the oldest block.

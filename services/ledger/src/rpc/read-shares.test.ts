@@ -22,7 +22,8 @@ it("users that read without a pause share half of the time equally, however many
 
 it("the reads of clients that have left do not delay a later read of their user", async () => {
   vi.useFakeTimers({ toFake: ["setTimeout", "clearTimeout", "performance"] });
-  const [shares, stays] = [new ReadShares(), new AbortController().signal];
+  const shares = new ReadShares();
+  const stays = new AbortController().signal;
   await shares.begin("ann", stays);
   shares.end("ann", 2500);
   for (let client = 0; client < 300; client++) {

@@ -71,7 +71,8 @@ export class ReadShares {
   }
 
   end(user: string | undefined, usedMs: number): void {
-    const [reader, now] = [this.#readers.get(user)!, performance.now()];
+    const reader = this.#readers.get(user)!;
+    const now = performance.now();
     let sharing = 1;
     for (const [name, other] of this.#readers) {
       if (other === reader) continue;

@@ -29,7 +29,8 @@ const signatures = new WeakMap<RunningReplica, Map<string, Hex>>();
 export function attestOwn(replica: RunningReplica, term: unknown, number: unknown): Hex | undefined {
   const { identity } = replica;
   if (identity === undefined || !Number.isSafeInteger(number) || !replica.ready().ready) return undefined;
-  const [kept, id] = [signatures.get(replica) ?? new Map<string, Hex>(), `${Number(term)} ${number}`];
+  const kept = signatures.get(replica) ?? new Map<string, Hex>();
+  const id = `${Number(term)} ${number}`;
   if (kept.has(id)) return kept.get(id);
   const report = queryOwn<TermReport>(replica, "quorate_getTerm");
   const header = queryOwn<RawHeader>(replica, "quorate_getRawHeader", number);
@@ -45,7 +46,8 @@ export function attestOwn(replica: RunningReplica, term: unknown, number: unknow
 export function startValidator({ instruments, logger, replica }: RouteHost): void {
   const help = "Answers to roll calls, and attestations of handovers, that this replica has submitted.";
   const duties = instruments.counter("stake_duties_total", help, ["kind", "outcome"]);
-  let [readIndex, dueAt] = [-1, 0];
+  let readIndex = -1;
+  let dueAt = 0;
   const poll = (): void => {
     const { appliedIndex, identity, number } = replica;
     if (appliedIndex === readIndex || performance.now() < dueAt || !identity || !replica.ready().ready) return;

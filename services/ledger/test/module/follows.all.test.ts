@@ -45,7 +45,8 @@ it("a follow cannot write to the stream of a feed", () => {
 it("a block loses the entries of a user whose key patterns need too many steps, and keeps those of others", () => {
   const ledger = new LedgerDriver();
   for (const line of [...USERS, `USER.RULES slow on +@all ~s* ~*${"b".repeat(1000)}`]) ledger.cli(line);
-  const [first, second] = [`${"s".repeat(1000)}1`, `${"s".repeat(1000)}2`];
+  const first = `${"s".repeat(1000)}1`;
+  const second = `${"s".repeat(1000)}2`;
   for (const [user, stream] of [
     ["slow", first],
     ["slow", second],

@@ -42,13 +42,15 @@ function grow(ledger: LedgerDriver, chance: Chance, blocks: number): readonly Re
 }
 
 it("each old balance and slot equals the value of its time, also after a restart", () => {
-  const [chance, store] = [new Chance(`${SEED}`), new MemoryStore()];
+  const chance = new Chance(`${SEED}`);
+  const store = new MemoryStore();
   const before = new LedgerDriver({}, { store });
   const states = grow(before, chance, scaled({ small: 20, all: 60, long: 1000 }));
   before.machine.flush();
   const ledger = new LedgerDriver({}, { store });
   for (let round = 0; round < 1000; round++) {
-    const [block, slot] = [chance.below(states.length), word(chance.pick(SLOTS))];
+    const block = chance.below(states.length);
+    const slot = word(chance.pick(SLOTS));
     const { address } = new Wallet(1 + chance.below(11));
     expect(ledger.rpc("eth_getStorageAt", STORE, slot, block)).toBe(states[block]![`${STORE} ${slot}`] ?? word(0));
     expect(ledger.rpc("eth_getBalance", address, block)).toBe(states[block]![`${address} balance`] ?? "0x0");
@@ -64,7 +66,8 @@ it("a call at an old block needs no more steps after many later blocks", () => {
     const reply = ledger.query(["ETH.QUERY", "eth_call", JSON.stringify([{ to: COUNTER }, "0x2"])]);
     return "value" in reply && reply.value === `"${word(3)}"`;
   };
-  let [low, high] = [100, 1000];
+  let low = 100;
+  let high = 1000;
   while (high - low > 1) {
     const middle = (low + high) >> 1;
     if (fits(middle, 3)) high = middle;

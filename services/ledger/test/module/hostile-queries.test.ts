@@ -101,7 +101,8 @@ function jsonOf(value: unknown, replace: (text: string) => string): string {
 }
 
 it.runIf(atScale("all"))("no changed parameter causes a defect or a change of the ledger", () => {
-  const [chance, ledger] = [new Chance(`${SEED}`), new LedgerDriver()];
+  const chance = new Chance(`${SEED}`);
+  const ledger = new LedgerDriver();
   ledger.send(ledger.alice.sign({ to: COUNTER }));
   const before = [ledger.keys, ledger.rpc("quorate_getState", "latest")];
   for (const [method, ...parameters] of QUERIES) {

@@ -66,7 +66,8 @@ describe("dumps", () => {
   });
 
   it("lines of many runs come in order, also a second time", () => {
-    const [chance, sorted] = [new Chance(`${SEED}`), new SortedLines(300)];
+    const chance = new Chance(`${SEED}`);
+    const sorted = new SortedLines(300);
     atEnd(() => sorted.close());
     const lines = [...chance.some(500, () => toHex(chance.bytes(chance.below(9)))), "0x7".repeat(50_000)];
     for (const line of lines) sorted.add(line);
@@ -76,13 +77,15 @@ describe("dumps", () => {
   it("a genesis and a dump of one state have its root and the same chunks", () => {
     // With this size, the storage is longer than the piece that the reader keeps.
     const { root, genesis, lines } = oldChain(scaled({ small: 20, all: 8000 }));
-    const [one, other] = [dumpOf(genesis), dumpOf(lines)];
+    const one = dumpOf(genesis);
+    const other = dumpOf(lines);
     expect([one.stateRoot, one.hasRoot, other.hasRoot]).toEqual([root, false, true]);
     expect(other.links).toEqual(one.links);
   });
 
   it("a dump with one changed digit, or without its end, is refused", () => {
-    const [chance, { lines, root }] = [new Chance(`${SEED}`), oldChain(3)];
+    const chance = new Chance(`${SEED}`);
+    const { lines, root } = oldChain(3);
     const digits = [...lines.matchAll(/\d/g)];
     for (let round = 0; round < scaled({ small: 5, all: 30, long: 1000 }); round++) {
       const { index, 0: digit } = chance.pick(digits);
@@ -96,7 +99,8 @@ describe("dumps", () => {
 
 it.runIf(atScale("all"))("a ledger takes only the next chunk of its dump, and then continues the old chain", () => {
   const dump = dumpOf(oldChain(4000).lines);
-  const [chunks, { links }] = [[...dump.chunks()], dump];
+  const chunks = [...dump.chunks()];
+  const { links } = dump;
   const ledger = new LedgerDriver({ allocations: {}, firstBlock: 5000, importHash: links[0] });
   const send = (at: number, chunk = chunks[at]!) => printReply(ledger.run("ETH.IMPORT", chunk, links[at + 1]!));
   const [old, next] = [6, 7].map((nonce) => ledger.alice.sign({ nonce, to: STORE, data: word(3) + word(9).slice(2) }));

@@ -99,7 +99,8 @@ describe("blocks", () => {
 
   it("a restarted machine continues the same chain", () => {
     const store = new MemoryStore();
-    const [steady, before] = [new LedgerDriver(), new LedgerDriver({}, { store })];
+    const steady = new LedgerDriver();
+    const before = new LedgerDriver({}, { store });
     const sent = [0, 2, 1].map((nonce) => steady.alice.sign({ nonce, to: COUNTER }));
     for (const ledger of [steady, before]) ledger.send(...sent.slice(0, 2));
     before.machine.flush();
@@ -371,7 +372,8 @@ describe("ledger and keys", () => {
   });
 
   it("a stream gets the matching events, and shows a gap for those that it could not take", () => {
-    const [ledger, plain] = [new LedgerDriver(), new LedgerDriver()];
+    const ledger = new LedgerDriver();
+    const plain = new LedgerDriver();
     ledger.cli(`ETH.FOLLOW ${COUNTER} ${word(7)} events`);
     for (const [line, topic] of [
       ["GET a", 7],
@@ -448,11 +450,9 @@ it("eth_getLogs equals a filter over all receipts", () => {
     .flat()
     .flatMap(({ logs }) => logs);
   for (let round = 0; round < 100; round++) {
-    const [address, wanted, fromBlock] = [
-      chance.some(2, () => chance.pick([COUNTER, CAROL])),
-      chance.some(2, topic),
-      chance.below(13),
-    ];
+    const address = chance.some(2, () => chance.pick([COUNTER, CAROL]));
+    const wanted = chance.some(2, topic);
+    const fromBlock = chance.below(13);
     const toBlock = fromBlock + chance.below(8);
     const expected = all
       .filter(
@@ -553,7 +553,8 @@ it("the counts are equal whether JavaScript, the native library or another threa
 });
 
 it("a transaction counts the memory of each contract that it runs, even if a cache has the code", () => {
-  const [alice, count] = [new Wallet(1), 64];
+  const alice = new Wallet(1);
+  const count = 64;
   const addressOf = (number: number): string => `0x${(0x1000 + number).toString(16).padStart(40, "0")}`;
   const large = { code: `0x${"00".repeat(24_576)}` };
   const allocations = Object.fromEntries(Array.from({ length: count }, (_, at) => [addressOf(1 + at), large]));

@@ -99,7 +99,8 @@ describe("the payment script", () => {
 
   it("does not park an early transaction, and accepts it after the missing one", () => {
     const shop = new Shop();
-    const [first, second] = [shop.alice.sign({ to: SHOP }), shop.alice.sign(PAYMENT)];
+    const first = shop.alice.sign({ to: SHOP });
+    const second = shop.alice.sign(PAYMENT);
     expect(shop.order(second)).toContain("nonce too high");
     shop.send(first);
     expect(shop.outcome).toEqual(NOTHING);
@@ -109,7 +110,8 @@ describe("the payment script", () => {
 
   it("writes no order for a parked transaction until it can run that transaction itself", () => {
     const shop = new Shop();
-    const [first, second] = [shop.alice.sign({ to: SHOP }), shop.alice.sign(PAYMENT)];
+    const first = shop.alice.sign({ to: SHOP });
+    const second = shop.alice.sign(PAYMENT);
     expect(shop.send(second)).toEqual(["parked"]);
     expect(shop.order(second)).toContain("nonce too high");
     expect(shop.outcome).toEqual(NOTHING);

@@ -35,7 +35,8 @@ it.each(FIRST_SEEDS)(
   `replicas with faults have equal blocks, and balances add up, in ${SLICE} seeds from %i`,
   { timeout: 3_600_000 },
   (first) => {
-    let [blocks, postponed] = [0, 0];
+    let blocks = 0;
+    let postponed = 0;
     for (let seed = first; seed < first + SLICE; seed++) {
       const machines: Machine[] = [];
       const prepare = (machine: Machine): void => void machines.push(machine);

@@ -38,7 +38,8 @@ it.runIf(WITH_LARGE_PROGRAMS)(
   `a chain of geth with ${SLOTS} slots moves in, and swaps alike`,
   { timeout: 3_600_000 },
   async () => {
-    const [alice, guide] = [new Wallet(1), new Guide()];
+    const alice = new Wallet(1);
+    const guide = new Guide();
     const geth = await startGeth(join(guide.folder, "old-chain"), CHAIN_ID, {
       [alice.address]: { balance: word(10n ** 24n) },
     });

@@ -107,10 +107,8 @@ class Project {
 }
 
 async function useEthers(project: Project): Promise<void> {
-  const [provider, socket] = [
-    new JsonRpcProvider(project.url),
-    new WebSocketProvider(project.url.replace("http", "ws")),
-  ];
+  const provider = new JsonRpcProvider(project.url);
+  const socket = new WebSocketProvider(project.url.replace("http", "ws"));
   atEnd(() => Promise.all([provider.destroy(), socket.destroy()]));
   const [abi, bytecode] = ["abi", "bin"].map((kind) => project.read(`build/contracts_Token_sol_Token.${kind}`));
   const wallet = new NonceManager(Wallet.fromPhrase(DEVELOPMENT_MNEMONIC, provider));

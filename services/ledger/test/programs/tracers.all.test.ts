@@ -127,7 +127,7 @@ it.runIf(WITH_LARGE_PROGRAMS)(
   { timeout: 7_200_000 },
   async () => {
     const { url } = await startGeth(join(temporaryDirectory("geth"), "chain"), 1, {});
-    for (let [count, worlds] = [0, 0]; count < TRANSACTIONS; worlds++) {
+    for (let count = 0, worlds = 0; count < TRANSACTIONS; worlds++) {
       const world = new RandomWorld(new Chance(`${SEED}/${worlds}`));
       const ledger = ledgerOf(world);
       for (let at = 0; at < PER_WORLD; at++) {

@@ -104,7 +104,8 @@ async function* readGroup(
   for (const consumer of itemsOf(await source.run("XINFO", "CONSUMERS", key, group)))
     yield (name) => ["XGROUP", "CREATECONSUMER", name, group, textOf(fieldsOf(consumer).get("name"))];
   for await (const [id, consumer, idle, deliveries] of pages(source, ["XPENDING", key, group])) {
-    const [owner, entry] = [textOf(consumer), textOf(id)];
+    const owner = textOf(consumer);
+    const entry = textOf(id);
     const state = ["IDLE", textOf(idle), "RETRYCOUNT", textOf(deliveries), "FORCE", "KEEPREF"];
     yield (name) => ["XCLAIM", name, group, owner, "0", entry, ...state];
   }
@@ -199,7 +200,8 @@ export async function placeOf(
   source: RespClient,
 ): Promise<{ readonly id: string; readonly offset: number; readonly isReplica: boolean }> {
   const info = textOf(await source.run("INFO", "replication"));
-  const [id, offset] = [/^master_replid:(\w+)/m.exec(info)?.[1], /^master_repl_offset:(\d+)/m.exec(info)?.[1]];
+  const id = /^master_replid:(\w+)/m.exec(info)?.[1];
+  const offset = /^master_repl_offset:(\d+)/m.exec(info)?.[1];
   if (id === undefined || offset === undefined) throw new RespError("INFO shows no replication offset");
   return { id, offset: Number(offset), isReplica: !/^role:master/m.test(info) };
 }

@@ -222,7 +222,9 @@ export class Transaction<Work = never> {
   }
 
   #exec(): TransactionStep<Work> {
-    const [queue, placed, mustFail] = [this.#queue, this.#placed, this.#mustFail];
+    const queue = this.#queue;
+    const placed = this.#placed;
+    const mustFail = this.#mustFail;
     if (queue === undefined) return answer(errorReply("ERR EXEC without MULTI"));
     const watched = [...this.#watched].flatMap(([key, revision]) => [key, String(revision)]);
     this.reset();

@@ -177,7 +177,9 @@ class Connector {
    * has refused a write, so that copying must restart with smaller writes.
    */
   async #copy(): Promise<boolean> {
-    const [{ catchUp, signal }, counts, source] = [this.#options, this.#counts, this.#source];
+    const { catchUp, signal } = this.#options;
+    const counts = this.#counts;
+    const source = this.#source;
     const identity = await source.open();
     await source.seek(await this.#target.open(identity, (stored) => this.#resume(identity, stored)));
     const pending: Item[] = [];
@@ -213,7 +215,9 @@ class Connector {
    */
   #batchLength(pending: readonly Item[]): number {
     const { skip } = this.#options;
-    let [length, partLength, bytes] = [0, 0, 0];
+    let length = 0;
+    let partLength = 0;
+    let bytes = 0;
     for (const [at, item] of pending.entries()) {
       bytes += item.bytes;
       // A skipped transaction is a batch of its own.
@@ -230,7 +234,10 @@ class Connector {
   }
 
   async #write(batch: readonly Item[]): Promise<boolean> {
-    const [{ report, skip }, counts, first, last] = [this.#options, this.#counts, batch[0]!, batch.at(-1)!];
+    const { report, skip } = this.#options;
+    const counts = this.#counts;
+    const first = batch[0]!;
+    const last = batch.at(-1)!;
     const items = skip.includes(first.id) ? [] : batch;
     try {
       const problem = items.find((item) => item.problem !== undefined)?.problem;

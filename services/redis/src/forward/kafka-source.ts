@@ -72,7 +72,8 @@ export class KafkaSource implements Source {
   }
 
   seek(position: string | undefined): Promise<void> {
-    const [topic, queue] = [this.#topic, (this.#queue = newQueue())];
+    const topic = this.#topic;
+    const queue = (this.#queue = newQueue());
     const next = new Map(position?.split(",").map((each) => each.split(":").map(Number) as [number, number]));
     this.#next = next;
     return this.#clients.guard(async () => {
@@ -103,7 +104,9 @@ export class KafkaSource implements Source {
     let end = 0;
     for (const offsets of await this.#admin!.fetchTopicOffsets(this.#topic)) {
       const { partition } = offsets;
-      const [low, high, next] = [Number(offsets.low), Number(offsets.high), this.#next.get(partition)];
+      const low = Number(offsets.low);
+      const high = Number(offsets.high);
+      const next = this.#next.get(partition);
       const place = `partition ${partition} of the topic '${this.#topic}'`;
       if (next !== undefined && next > high)
         this.#options.onGap(`${place} ends at ${high}, before the position ${next}`);
@@ -116,7 +119,8 @@ export class KafkaSource implements Source {
   }
 
   read(): Promise<Page> {
-    const [queue, next] = [this.#queue, this.#next];
+    const queue = this.#queue;
+    const next = this.#next;
     return this.#clients.guard(async () => {
       for (let waited = 0; waited < WAIT_MS && queue.records === 0 && queue.failure === undefined; waited += POLL_MS)
         await pause(POLL_MS);
@@ -147,7 +151,8 @@ export class KafkaSource implements Source {
   }
 
   #itemOf(partition: number, record: KafkaRecord): Item {
-    const [fields, position] = [fieldsOf(partition, record), this.#position];
+    const fields = fieldsOf(partition, record);
+    const position = this.#position;
     const bytes = fields.reduce((sum, { length }) => sum + length + 8, 0);
     return {
       id: `${partition}:${record.offset}`,

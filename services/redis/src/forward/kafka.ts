@@ -158,10 +158,8 @@ export class KafkaClients {
       if (!(error instanceof Error) || !error.name.startsWith("KafkaJS")) throw error;
       let cause: Error & { type?: string; errors?: Error[] } = error;
       for (let inner: unknown = error; inner instanceof Error; inner = cause.cause ?? cause.errors?.[0]) cause = inner;
-      const [kind, message] = [
-        `${cause.name} ${cause.type}`,
-        `Kafka (${this.#side}): ${cause.message.replace(/\.$/, "")}`,
-      ];
+      const kind = `${cause.name} ${cause.type}`;
+      const message = `Kafka (${this.#side}): ${cause.message.replace(/\.$/, "")}`;
       if (/SASL|AUTHORIZATION/.test(kind))
         throw new ForwardError(
           `${message}; check the user, its permissions, and FORWARD_${this.#side.toUpperCase()}_PASSWORD`,

@@ -19,7 +19,8 @@ type Entry = readonly [id: string, fields: readonly ByteString[]];
 const sizeOf = (fields: readonly ByteString[]): number => fields.reduce((sum, { length }) => sum + length + 8, 0);
 
 function isBefore(one: string, other: string): boolean {
-  const [[a = 0n, b = 0n], [c = 0n, d = 0n]] = [one.split("-").map(BigInt), other.split("-").map(BigInt)];
+  const [a = 0n, b = 0n] = one.split("-").map(BigInt);
+  const [c = 0n, d = 0n] = other.split("-").map(BigInt);
   return a < c || (a === c && b < d);
 }
 
@@ -160,7 +161,9 @@ export class FeedSource extends StreamReader {
   protected pageOf(reply: RespReply, entries: readonly Entry[]): Page | undefined {
     const { name } = this.endpoint;
     const info = this.#checked(reply);
-    const [total, state, read] = [Number(info.get("entries")), info.get("state"), numberIn(this.position ?? START)];
+    const total = Number(info.get("entries"));
+    const state = info.get("state");
+    const read = numberIn(this.position ?? START);
     if (info.get("id") !== this.#id || total < read)
       throw new ForwardError(
         `the feed '${name}' was replaced by another one; to follow that, start the connector with --replace`,
@@ -269,10 +272,8 @@ export class StreamSource extends StreamReader {
     const info = fieldsOf(reply);
     if (!isMissing && !info.has("entries-added"))
       throw new ForwardError("the source must be Redis 7.0 or newer", "configuration");
-    const [added, deletedId] = [
-      Number(info.get("entries-added") ?? 0),
-      String(info.get("max-deleted-entry-id") ?? START),
-    ];
+    const added = Number(info.get("entries-added") ?? 0);
+    const deletedId = String(info.get("max-deleted-entry-id") ?? START);
     const removed = added - Number(info.get("length") ?? 0);
     const [id = START, counted = String(removed), knownDeleted = deletedId] = this.position?.split(" ") ?? [];
     let count = Number(counted);

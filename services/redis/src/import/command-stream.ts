@@ -80,7 +80,8 @@ export class CommandStream {
         else if (name !== "PING" && name !== "REPLCONF")
           for (const kept of importable(words, this.#start)) commands.push(this.#shared(kept));
       } while (isOpen);
-      const [start, end] = [this.#start, this.#offset];
+      const start = this.#start;
+      const end = this.#offset;
       yield { commands, bytes: end - start, start, end, database: this.#database };
     }
   }

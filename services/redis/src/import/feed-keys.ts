@@ -19,7 +19,8 @@ const WORDS_PER_KEY: Readonly<Record<string, number>> = { DEL: 1, UNLINK: 1, MSE
  */
 export function withoutFeedKeys(words: Words): readonly Words[] | undefined {
   if (!words.some(isFeedKey)) return [words];
-  const [name, args] = [words[0]!.toUpperCase(), words.slice(1)];
+  const name = words[0]!.toUpperCase();
+  const args = words.slice(1);
   const width = WORDS_PER_KEY[name];
   if (width !== undefined) return commandOf([name], without(args, width));
   if (name === "MSETEX") {

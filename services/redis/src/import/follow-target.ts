@@ -95,7 +95,7 @@ export class FollowTarget {
   }
 
   async #send(commands: readonly Words[], attempts = Infinity): Promise<readonly RespReply[]> {
-    for (let [attempt, reported] = [0, ""]; ; attempt++) {
+    for (let attempt = 0, reported = ""; ; attempt++) {
       try {
         if (!this.#isOpen) await this.#link.open();
         this.#isOpen = true;

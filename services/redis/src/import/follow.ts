@@ -73,7 +73,8 @@ export class Follower {
   }
 
   get progress(): FollowProgress {
-    const [link, offset] = [this.#link, this.#offset];
+    const link = this.#link;
+    const offset = this.#offset;
     if (link?.place !== undefined && offset !== undefined)
       return {
         phase: "following",
@@ -147,7 +148,8 @@ export class Follower {
   /** Throws if the cluster would refuse a key of the file, because the later commands of Redis may depend on every key. */
   async #checkFile(file: RdbFile, config: MachineConfig): Promise<void> {
     const copy = (this.#copy = { copied: 0, total: 0 });
-    let [refused, count] = [0, 0];
+    let refused = 0;
+    let count = 0;
     await file.check(async ({ database, key, steps }) => {
       this.#checkStop();
       if (isFeedKey(key)) return this.#options.report(omissionOf(key, database));
@@ -172,7 +174,9 @@ export class Follower {
   async #copyFile(file: RdbFile, empties: boolean, config: MachineConfig): Promise<void> {
     await this.#checkFile(file, config);
     let units: Unit[] = [];
-    let [bytes, count, database] = [0, 0, 0];
+    let bytes = 0;
+    let count = 0;
+    let database = 0;
     const add = (...commands: readonly Words[]): boolean => {
       const size = commands.reduce((sum, words) => sum + sizeOf(words), 0);
       units.push({ commands, bytes: size, database, position: { copied: ++count } });
@@ -207,7 +211,7 @@ export class Follower {
   async #applyNext(stream: CommandStream): Promise<boolean> {
     const units: Unit[] = [];
     try {
-      for (let [bytes, count] = [0, 0]; bytes < PART_BYTES && count < BATCH_COMMANDS; ) {
+      for (let bytes = 0, count = 0; bytes < PART_BYTES && count < BATCH_COMMANDS; ) {
         const transaction = stream.next();
         if (transaction === undefined) break;
         const { end: offset, database } = transaction;
@@ -285,7 +289,8 @@ export class Follower {
 
 /** Returns the first units, as many as fit into one write, and at least one. */
 function firstUnits(units: readonly Unit[], commandsMax: number): readonly Unit[] {
-  let [bytes, count] = [0, 0];
+  let bytes = 0;
+  let count = 0;
   const end = units.findIndex((unit, at) => {
     bytes += unit.bytes;
     count += unit.commands.length;

@@ -50,7 +50,8 @@ class Window {
 
   async add({ key, steps }: FileKey): Promise<void> {
     const first: Step[] = [];
-    let [bytes, count] = [0, 0];
+    let bytes = 0;
+    let count = 0;
     try {
       for (let next = steps.next(); next.done !== true; next = steps.next()) {
         const words = next.value(key);

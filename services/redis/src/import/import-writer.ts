@@ -139,7 +139,8 @@ export class ImportWriter {
 
   /** Writes a key, or reports why it cannot. Concurrent calls with large values need different numbers as `worker`. */
   async copy(key: ByteString, source: Iterable<Step> | AsyncIterable<Step>, worker: number): Promise<void> {
-    const [counts, partial] = [this.#counts, partialName(worker)];
+    const counts = this.#counts;
+    const partial = partialName(worker);
     const isOwn = ["VALUE", ownerName(partial), "=", this.#token];
     const claim: Step = () => ["SET", ownerName(partial), this.#token];
     const release: Step = () => ["DEL", partial, ownerName(partial)];
@@ -147,7 +148,8 @@ export class ImportWriter {
     const pin: Step = () => ["HSET", partial, this.#token, ""];
     const unpin: Step = () => ["HDEL", key, this.#token];
     const rename: Step = () => ["RENAME", partial, key];
-    let [isPartial, isHash] = [false, false];
+    let isPartial = false;
+    let isHash = false;
     const writePart = async (steps: readonly Step[]): Promise<void> => {
       const isIntact = [...isOwn, "EXISTS", partial];
       if (!isPartial) await this.#write([claim, remove, ...(isHash ? [pin] : []), ...steps], partial);
@@ -157,7 +159,9 @@ export class ImportWriter {
     try {
       checkKey(this.#database, key, this.#config);
       let steps: Step[] = [];
-      let [bytes, count, total] = [0, 0, 0];
+      let bytes = 0;
+      let count = 0;
+      let total = 0;
       for await (const step of source) {
         const words = step(key);
         const size = checkedSize(words, this.#config);

@@ -170,7 +170,8 @@ export class PrimaryLink {
   #spool(bytes: ByteString): void {
     this.spool.append(bytes);
     const { offset } = (this.place = { id: this.place!.id, offset: this.place!.offset + bytes.length });
-    const [last, at] = [this.#arrivals.at(-1), performance.now()];
+    const last = this.#arrivals.at(-1);
+    const at = performance.now();
     // While the lag is small, each arrival has its own time.
     if (last !== undefined && this.#arrivals.length > 100 && at - last.at < 1000) last.offset = offset;
     else this.#arrivals.push({ offset, at });

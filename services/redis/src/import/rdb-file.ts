@@ -101,7 +101,8 @@ export class RdbFile {
     const explain = (error: unknown): unknown =>
       error instanceof CommandError ? this.#unreadable(error, `byte ${next - reader.unread}${place}`) : error;
     try {
-      let [database, expiry] = [0, NO_EXPIRY];
+      let database = 0;
+      let expiry = NO_EXPIRY;
       for (let code = reader.byte(); code !== OPCODE.end; code = reader.byte()) {
         if (code === OPCODE.database) database = reader.length();
         else if (code === OPCODE.expiryMs) expiry = reader.signed(8);

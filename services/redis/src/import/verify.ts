@@ -82,7 +82,8 @@ class Comparison {
   }
 
   async run(): Promise<void> {
-    const [sides, { match, source }] = [[this.#source, this.#target], this.#options];
+    const sides = [this.#source, this.#target];
+    const { match, source } = this.#options;
     if (match === undefined && source.database === undefined) {
       const [theirs, ours] = await Promise.all(sides.map(async (side) => (await librariesOf(side)).toSorted()));
       if (JSON.stringify(theirs) !== JSON.stringify(ours)) this.#differs("the functions differ");
@@ -100,7 +101,9 @@ class Comparison {
   }
 
   async #compareDatabase(database: number): Promise<void> {
-    const [source, target, { match }] = [this.#source, this.#target, this.#options];
+    const source = this.#source;
+    const target = this.#target;
+    const { match } = this.#options;
     this.#database = database;
     await target.run("SELECT", String(database));
     // A Redis cluster has only database 0, and may refuse to select it.

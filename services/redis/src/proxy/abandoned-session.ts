@@ -47,7 +47,8 @@ export class AbandonedSession implements LinkUser, ProxyTask {
   }
 
   frame(type: FrameType): void {
-    const [link, { generation, id }] = [this.#switcher.link!, this.#session];
+    const link = this.#switcher.link!;
+    const { generation, id } = this.#session;
     if (type === FRAME.restored) link.write(instruction("ATTACH", id, generation + 1));
     else if (type === FRAME.leave) this.#switcher.switch();
     else if (type === FRAME.attached) {

@@ -86,7 +86,8 @@ class ModelLink {
   }
 
   #run(name: string, id: number): void {
-    const [{ log }, session] = [this.#cluster, this.#current];
+    const { log } = this.#cluster;
+    const session = this.#current;
     const sequence = this.#sequence === 0 ? 0 : this.#sequence++;
     const apply = (): string => (name === "W" && log.push(id) > 0 ? "applied" : `read ${log.join()}`);
     if (sequence === 0) {

@@ -133,7 +133,8 @@ export class Broker {
   }
 
   #receive(publication: Publication | undefined): void {
-    const [{ onGap, pushes, replica }, { subscriptions }] = [this.#options, this];
+    const { onGap, pushes, replica } = this.#options;
+    const { subscriptions } = this;
     if (publication === undefined || publication.index !== this.last + 1) {
       onGap();
       this.#recent.restart(publication === undefined ? replica.appliedIndex : publication.index - 1);

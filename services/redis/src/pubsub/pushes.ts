@@ -62,7 +62,8 @@ export class Pushes {
   }
 
   #newQueue(tenant: number): WorkQueue {
-    const [{ behindMsMax, drained, memory, overflowed }, behind] = [this.#options, this.#behind];
+    const { behindMsMax, drained, memory, overflowed } = this.#options;
+    const behind = this.#behind;
     const share = (): number => 1 / (behind.size + (behind.has(tenant) ? 0 : 1));
     return new WorkQueue({
       behindMsMax,

@@ -103,7 +103,8 @@ export class RecentCommits {
 
   /** Adds items of the last commit to a tenant's history. */
   #keep<Item>(histories: Histories<Item>, tenant: number, items: readonly Item[], itemBytes: number): void {
-    const [history, bytes] = [histories.get(tenant) ?? this.#addHistory(histories, tenant), COMMIT_BYTES + itemBytes];
+    const history = histories.get(tenant) ?? this.#addHistory(histories, tenant);
+    const bytes = COMMIT_BYTES + itemBytes;
     history.commits.set(this.last, { items, bytes });
     history.bytes += bytes;
     this.bytes += bytes;

@@ -105,7 +105,8 @@ export class SubscriberReports {
    */
   whenCounted(tenant: number, done: () => void): (() => void) | undefined {
     if (this.#state === "closed" || this.#oldestChangeOf(tenant) > this.#changes) return undefined;
-    const [{ waiters }, waiter] = [this.#laneOf(tenant), { change: this.#changes, since: this.#ports.now(), done }];
+    const { waiters } = this.#laneOf(tenant);
+    const waiter = { change: this.#changes, since: this.#ports.now(), done };
     waiters.add(waiter);
     this.#time(PATIENCE_MS);
     return () => void waiters.delete(waiter);
@@ -118,7 +119,8 @@ export class SubscriberReports {
 
   /** Whether the state may lack a change that concerns the receivers of a channel. */
   isPending(kind: "channel" | "shard", name: ByteString): boolean {
-    const [key, tenant] = [keyOf(kind, name), tenantOfName(name)];
+    const key = keyOf(kind, name);
+    const tenant = tenantOfName(name);
     if (kind === "channel" && this.#oldestChangeOf(tenant) <= this.#lastPatternChange) return true;
     return this.#lanes.get(tenant)?.changed.has(key) === true || this.#batch.some((each) => each.key === key);
   }

@@ -156,7 +156,8 @@ export class Subscriptions {
 
   /** A subscription takes its room for as long as it counts, because that room also bounds the records of the state. */
   #stopCounting(kind: SubscriptionKind, name: ByteString): void {
-    const [bytes, tenant] = [bytesOfSubscription(kind, name), tenantOfName(name)];
+    const bytes = bytesOfSubscription(kind, name);
+    const tenant = tenantOfName(name);
     const ofTenant = this.#tenants.get(tenant)!;
     this.#bytes -= bytes;
     ofTenant.bytes -= bytes;
@@ -181,7 +182,8 @@ export class Subscriptions {
   }
 
   audienceOfClient(client: Subscriber): Audience {
-    const [own, tenants] = [this.#ofClient.get(client), this.#tenants];
+    const own = this.#ofClient.get(client);
+    const tenants = this.#tenants;
     return {
       subscribersOf: (kind, name) => (own?.[kind].has(name) === true ? [client] : undefined),
       *matchers() {

@@ -39,7 +39,8 @@ export class SlowLog {
 
   /** Adds an entry without values, and keeps the newest `max` entries. */
   add(work: TimedWork, seconds: number, max: number): void {
-    const [address, name] = [utf8(this.#originOf(work)), work.user === "" ? "" : utf8(`user:${work.user}`)];
+    const address = utf8(this.#originOf(work));
+    const name = work.user === "" ? "" : utf8(`user:${work.user}`);
     const command = { id: ++this.#lastId, seconds, work, words: [work.kind], address, name };
     this.#byWork.set(work, command);
     this.#commands.push(command);

@@ -212,10 +212,12 @@ export class Tracking {
   begin(client: ClientView, command: TableEntry, words: Words, followsCaching: boolean): Answered | undefined {
     const state = this.#states.get(client);
     if (state === undefined) return undefined;
-    const [{ flags, name }, { isOpen }] = [command, client.transaction];
+    const { flags, name } = command;
+    const { isOpen } = client.transaction;
     // CLIENT CACHING may have applied to a command that does not pass here, such as PING.
     if (!isOpen && !followsCaching) state.caching = undefined;
-    const [isScript, isEnd] = [SCRIPTS.test(name), ENDS_TRANSACTION.has(name)];
+    const isScript = SCRIPTS.test(name);
+    const isEnd = ENDS_TRANSACTION.has(name);
     const texts = isTracked(state) && (isScript || flags.includes("readonly")) ? words.map(byteString) : undefined;
     const keys = texts === undefined || isScript ? [] : trackedKeys(client, state, command, texts);
     const labels = texts !== undefined && isScript ? [labelOf(client.connection.actor, texts.slice(3))] : [];
@@ -246,7 +248,8 @@ export class Tracking {
    * call it after the script's reply.
    */
   #beginScript(state: ClientState, label: ByteString): () => void {
-    const [states, keys] = [this.#scripts.get(label) ?? new Map<ClientState, ByteSet>(), new ByteSet()];
+    const states = this.#scripts.get(label) ?? new Map<ClientState, ByteSet>();
+    const keys = new ByteSet();
     this.#scripts.set(label, states.set(state, keys));
     return () => {
       if (states.get(state) === keys && states.delete(state) && states.size === 0) this.#scripts.delete(label);

@@ -35,14 +35,16 @@ async function saved({ client }: Side): Promise<string> {
 }
 
 function fileOf(records: string): string {
-  const [path, content] = [join(temporaryDirectory("rdb"), "dump.rdb"), `REDIS0009${records}\xff`];
+  const path = join(temporaryDirectory("rdb"), "dump.rdb");
+  const content = `REDIS0009${records}\xff`;
   writeFileSync(path, content + crc64(content), "latin1");
   return path;
 }
 
 describe.runIf(hasServers).each(SERVERS)("the keys of $name", ({ program }) => {
   it("move by MIGRATE, by an RDB file, and by a scan", async () => {
-    const [redis, cluster] = [await startServer(program), await openCluster()];
+    const redis = await startServer(program);
+    const cluster = await openCluster();
     await writeSamples(redis, redis.hasFieldExpiry);
     const elements = Array.from({ length: 3000 }, (_, at) => `element ${at}`);
     await write(redis, ["SADD", "in several parts", ...elements]);
@@ -68,7 +70,8 @@ describe.runIf(hasServers).each(SERVERS)("the keys of $name", ({ program }) => {
 
 describe.runIf(hasServers)("quorate import", () => {
   it("selects keys with --match, and lists the refused ones with --dry-run", async () => {
-    const [redis, cluster] = [await startServer("redis-server"), await openCluster()];
+    const redis = await startServer("redis-server");
+    const cluster = await openCluster();
     await write(redis, ...commandsIn("MSET user:1 a user:2 b other c; SETRANGE user:long 9000000 x"), [
       "SET",
       "k".repeat(1025),
@@ -86,7 +89,8 @@ describe.runIf(hasServers)("quorate import", () => {
   });
 
   it("leaves out the keys that only a feed may write, and names them", async () => {
-    const [redis, cluster] = [await startServer("redis-server"), await openCluster()];
+    const redis = await startServer("redis-server");
+    const cluster = await openCluster();
     await write(redis, ...commandsIn("SET a 1; XADD quorate:feed:f * a 1; SET quorate:feed:g 1"));
     for (const source of [await saved(redis), redis.url]) {
       const { code, stderr, stdout } = await run("import", source, "--to", cluster.url, "--replace");
@@ -97,7 +101,8 @@ describe.runIf(hasServers)("quorate import", () => {
   });
 
   it("copies a stream of Redis 8 with the entries that XNACK has released, and stops at an array before any write", async () => {
-    const [redis, cluster] = [await startServer(REDIS_8), await openCluster()];
+    const redis = await startServer(REDIS_8);
+    const cluster = await openCluster();
     const stream = `XADD s 1-1 a 1; XADD s IDMP producer one * a 2; XGROUP CREATE s g 0; XREADGROUP GROUP g c STREAMS s >`;
     await write(redis, ...commandsIn(`${stream}; XNACK s g FAIL IDS 1 1-1`));
     expect((await run("import", await saved(redis), "--to", cluster.url)).code).toBe(0);

@@ -51,9 +51,11 @@ describe.runIf(hasServers).each(SERVERS)("quorate import --follow from $name", (
   it(
     "applies random writes exactly once while both links break, and ends import mode",
     async () => {
-      const [redis, cluster] = [await startServer(program, { "repl-backlog-size": "64mb" }), await openCluster()];
+      const redis = await startServer(program, { "repl-backlog-size": "64mb" });
+      const cluster = await openCluster();
       await writeSamples(redis, redis.hasFieldExpiry);
-      const [from, to] = [await openProxy(redis.port), await openProxy(cluster.port)];
+      const from = await openProxy(redis.port);
+      const to = await openProxy(cluster.port);
       const running = follow(`redis://127.0.0.1:${from.port}`, `redis://127.0.0.1:${to.port}`, "--verify");
       const catchUp = () => arrives(cluster, redis, () => running.output.stderr);
       await catchUp();
@@ -83,7 +85,8 @@ describe.runIf(hasServers)("quorate import --follow", () => {
   it(
     "leaves out the keys that only a feed may write, and applies the other effects of their commands",
     async () => {
-      const [redis, cluster] = [await startServer(REDIS_8), await openCluster()];
+      const redis = await startServer(REDIS_8);
+      const cluster = await openCluster();
       const reserved = (text: string) => commandsIn(text.replaceAll("#", "quorate:feed:"));
       await write(redis, ...reserved("XADD #x * a 1; SET #a 1; MSET a 1 b 2 c 3; RPUSH l 1 2 3 4; SADD s 1 2"));
       const running = follow(redis.url, cluster.url, "--verify");
@@ -108,7 +111,8 @@ describe.runIf(hasServers)("quorate import --follow", () => {
   it(
     "copies all keys again when Redis moves the value of such a key to an ordinary key",
     async () => {
-      const [redis, cluster] = [await startServer(REDIS_8), await openCluster()];
+      const redis = await startServer(REDIS_8);
+      const cluster = await openCluster();
       await write(redis, ["RPUSH", "quorate:feed:l", "1", "2"]);
       const running = follow(redis.url, cluster.url, "--verify", "--replace");
       await arrives(cluster, redis, () => running.output.stderr);
@@ -121,7 +125,8 @@ describe.runIf(hasServers)("quorate import --follow", () => {
   );
 
   async function following(program = "redis-server", settings: Readonly<Record<string, string>> = {}) {
-    const [redis, cluster] = [await startServer(program, settings), await openCluster()];
+    const redis = await startServer(program, settings);
+    const cluster = await openCluster();
     const running = follow(redis.url, cluster.url);
     await arrives(cluster, redis, () => running.output.stderr);
     return { redis, cluster, running };
@@ -152,7 +157,8 @@ describe.runIf(hasServers)("quorate import --follow", () => {
   });
 
   it("follows a replica of Redis whose primary has selected another database, and ends only with the primary", async () => {
-    const [primary, cluster] = [await startServer("redis-server"), await openCluster()];
+    const primary = await startServer("redis-server");
+    const cluster = await openCluster();
     const replica = await startServer("redis-server");
     await write(replica, ["REPLICAOF", "127.0.0.1", String(primary.port)]);
     await arrives(replica, primary);
@@ -172,7 +178,9 @@ describe.runIf(hasServers)("quorate import --follow", () => {
   });
 
   it("stays in import mode after SIGTERM, and if the address of Redis has moved to another server", async () => {
-    const [old, other, cluster] = [await startServer("redis-server"), await startServer(REDIS_8), await openCluster()];
+    const old = await startServer("redis-server");
+    const other = await startServer(REDIS_8);
+    const cluster = await openCluster();
     const proxy = await openProxy(old.port);
     const first = follow(old.url, cluster.url);
     await arrives(cluster, old);
@@ -240,7 +248,8 @@ describe.runIf(hasServers)("quorate import --follow", () => {
   });
 
   it("writes nothing if the cluster would refuse a key, or if the user of Redis may not replicate", async () => {
-    const [redis, cluster] = [await startServer(REDIS_8), await openCluster()];
+    const redis = await startServer(REDIS_8);
+    const cluster = await openCluster();
     await write(redis, ...commandsIn("SET a 1; SETRANGE long 9000000 x; ACL SETUSER ann on >secret +info"));
     const refused = await run("import", redis.url, "--to", cluster.url, "--follow");
     expect(refused).toMatchObject({
@@ -255,7 +264,8 @@ describe.runIf(hasServers)("quorate import --follow", () => {
 });
 
 it.runIf(hasServers)("quorate import --verify names each kind of difference", async () => {
-  const [redis, cluster] = [await startServer(REDIS_8), await openCluster()];
+  const redis = await startServer(REDIS_8);
+  const cluster = await openCluster();
   await writeSamples(redis, true);
   await run("import", redis.url, "--to", cluster.url);
   await write(cluster, ["LOCK.TRY", "door", "ann", "600000"]);

@@ -40,7 +40,8 @@ const KEYS =
 function damaged(bytes: string, chance: Chance): string {
   const at = chance.below(bytes.length);
   const byte = String.fromCharCode(chance.pick([0, 0x80, 0x81, 0xff, chance.below(256), bytes.charCodeAt(at) ^ 1]));
-  const [before, after] = [bytes.slice(0, at), bytes.slice(at + 1)];
+  const before = bytes.slice(0, at);
+  const after = bytes.slice(at + 1);
   return chance.weighted(
     [8, before + byte + after],
     [1, before],
@@ -60,7 +61,8 @@ describe.runIf(hasServers).each([
     const settings = { dir, "enable-debug-command": "yes", "sanitize-dump-payload": "yes", "crash-log-enabled": "no" };
     let redis = await startServer(program, { ...settings, dbfilename: "loaded.rdb" });
     await write(redis, ...KEYS, ["FUNCTION", "LOAD", LIBRARY], ["SAVE"]);
-    const [path, cluster] = [join(dir, "loaded.rdb"), await sideAt((await openTestServer()).port)];
+    const path = join(dir, "loaded.rdb");
+    const cluster = await sideAt((await openTestServer()).port);
     const file = readFileSync(path, "latin1");
     /** Returns the content of Redis after a command, or undefined if Redis refuses the input. It may exit for that. */
     const loaded = async (...words: readonly string[]): Promise<object | undefined> => {
@@ -87,7 +89,8 @@ describe.runIf(hasServers).each([
       writeFileSync(path, bytes, "latin1");
       await empty(cluster);
       const { code, stderr } = await run("import", path, "--to", cluster.url);
-      const [ours, input] = [await contentOf(cluster), Buffer.from(bytes, "latin1").toString("hex")];
+      const ours = await contentOf(cluster);
+      const input = Buffer.from(bytes, "latin1").toString("hex");
       if (code === 1) expect(stderr, input).toContain("was not copied: ");
       else if (code !== 0) expect([code >= 7, ours], `${stderr} ${input}`).toEqual([true, { functions: "[]" }]);
       const theirs = code === 0 ? await loaded("DEBUG", "RELOAD", "NOSAVE") : undefined;
@@ -177,11 +180,9 @@ it.runIf(hasServers)(
   "a damaged stream of commands stops the import with the data of Redis up to that command",
   { timeout: TIMEOUT_MS },
   async () => {
-    const [redis, cluster, chance] = [
-      await startServer(REDIS_8),
-      await sideAt((await openTestServer()).port),
-      new Chance(SEED),
-    ];
+    const redis = await startServer(REDIS_8);
+    const cluster = await sideAt((await openTestServer()).port);
+    const chance = new Chance(SEED);
     const file = withChecksum("REDIS0010\xff");
     let bytes = "";
     const serve = (socket: Socket) =>

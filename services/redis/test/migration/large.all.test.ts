@@ -13,7 +13,8 @@ it.runIf(hasServers)(
   `${KEYS} keys and a hash of ${KEYS / 10_000} MB move in and out`,
   async () => {
     const settings = { "enable-debug-command": "yes", "busy-reply-threshold": "600000" };
-    const [old, back] = [await startServer("redis-server", settings), await startServer("redis-server", settings)];
+    const old = await startServer("redis-server", settings);
+    const back = await startServer("redis-server", settings);
     const cluster = await startProcessCluster({
       replicas: 1,
       readyMs: TIMEOUT_MS,

@@ -48,7 +48,8 @@ describe.runIf(hasServers).each(SERVERS)("$name", ({ program }) => {
   it(
     "follows random writes as a replica without a second copy, and the feed ends with the replica",
     async () => {
-      const [redis, { port, replica }] = [await startServer(program), await openTestServer()];
+      const redis = await startServer(program);
+      const { port, replica } = await openTestServer();
       const cluster = await sideAt(port);
       await writeSamples(cluster, redis.hasFieldExpiry);
       await write(redis, ["REPLICAOF", "127.0.0.1", String(port)]);
@@ -77,7 +78,8 @@ describe.runIf(hasServers).each(SERVERS)("$name", ({ program }) => {
 });
 
 it.runIf(hasServers)("a replica gets a new copy after SWAPDB", async () => {
-  const [redis, cluster] = [await startServer(VALKEY), await sideAt((await openTestServer()).port)];
+  const redis = await startServer(VALKEY);
+  const cluster = await sideAt((await openTestServer()).port);
   await write(redis, ["REPLICAOF", "127.0.0.1", String(cluster.port)]);
   await arrives(redis, cluster);
   await write(cluster, ["SWAPDB", "0", "1"]);
@@ -94,7 +96,8 @@ describe("SYNC", () => {
       ["ann", "+@read", "+sync", "+psync"],
     ])
       await call(replica, "USER.SET", name!, "TOKEN", name!.repeat(32), ...rules);
-    const [ann, second] = [await connect(), await connect()];
+    const ann = await connect();
+    const second = await connect();
     expect(await ann.run("SYNC")).toMatch(/^-NOAUTH/);
     ann.send(["AUTH", "ann".repeat(32)], ["SYNC"], ["PSYNC", "?", "-1"], ["SYNC.OPEN", "1"], ["SYNC.READ", "1", "0"]);
     expect((await ann.replies(5)).map((reply) => reply.split(" ")[0])).toEqual(["OK", ...Array(4).fill("-NOPERM")]);
@@ -108,10 +111,8 @@ describe("SYNC", () => {
   it("counts among the eight backups, and does not delay writes for readers that read nothing", async () => {
     const cluster = await startCluster({ replicas: 1, durability: "memory", redis: {} });
     const connect = () => RespClient.connect(cluster.redisPort(0));
-    const [writer, readers] = [
-      await sideAt(cluster.redisPort(0)),
-      await Promise.all(Array.from({ length: 8 }, connect)),
-    ];
+    const writer = await sideAt(cluster.redisPort(0));
+    const readers = await Promise.all(Array.from({ length: 8 }, connect));
     for (const reader of readers) {
       expect(await reader.run("PSYNC", "?", "-1")).toMatch(/^FULLRESYNC/);
       reader.socket.pause();

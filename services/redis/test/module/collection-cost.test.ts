@@ -87,7 +87,8 @@ describe("the cost of a command", () => {
         for (let n = 0; n < STEPS; n++) driver.run(...step(n, size));
         return store.records / STEPS;
       };
-      const [small, large] = [costOf(SMALL), costOf(LARGE)];
+      const small = costOf(SMALL);
+      const large = costOf(LARGE);
       // After a split, a node is at least half full, so each level multiplies the size by at least ENTRIES_MAX / 2.
       const levels = Math.ceil(Math.log(LARGE / SMALL) / Math.log(ENTRIES_MAX / 2));
       // Some commands also split or merge nodes, and not equally often at both sizes.

@@ -31,7 +31,8 @@ describe("RESTORE", () => {
     const head = littleEndian(headBytes + 2 * ELEMENTS + 1, 4).padEnd(headBytes, "\0");
     return compressed(head, element, COPIES, "\xff");
   };
-  const [listpack, ziplist] = [packed(6, "\x01\x01"), packed(10, "\x02\xf2")];
+  const listpack = packed(6, "\x01\x01");
+  const ziplist = packed(10, "\x02\xf2");
   const integers = compressed(littleEndian(2, 4) + littleEndian(ELEMENTS, 4), "\x01\x01", COPIES);
   const stream = (node: string): string => `\x13\x01${dumpString("\0".repeat(16))}${node}`;
 

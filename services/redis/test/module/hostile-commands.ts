@@ -81,7 +81,9 @@ export class HostileCommands {
     const bytes = encoded(words, chance.once(4) ? this.#fields() : {});
     if (chance.once(100)) return [bytes.with(chance.below(bytes.length), chance.below(256))];
     if (!chance.once(15)) return [bytes];
-    const [id, text, count] = [chance.pick(["", "a", "a\0", "ab"]), byteString(bytes), chance.between(1, 3)];
+    const id = chance.pick(["", "a", "a\0", "ab"]);
+    const text = byteString(bytes);
+    const count = chance.between(1, 3);
     const size = Math.ceil(text.length / count);
     const parts = Array.from({ length: count }, (_, at) => [
       ...["PART", id, String(at), String(count)],

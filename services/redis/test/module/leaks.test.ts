@@ -75,7 +75,8 @@ const moves = (key: string, other: string): readonly Words[] => [
 
 it("FLUSHALL deletes all nodes, also after commands have shrunk and moved large values in one commit", () => {
   for (let seed = 0; seed < scaled({ small: 2, all: 6, long: 500 }); seed++) {
-    const [chance, driver] = [new Chance(seed), new Driver()];
+    const chance = new Chance(seed);
+    const driver = new Driver();
     for (const type of TYPES) {
       const [key, other] = chance.pick([["a", "b"] as const, ["b", "a"] as const]);
       const [fill, shrink] = type(key, numbers(1, ELEMENTS), chance.pick([1, 2, 40, 700]));

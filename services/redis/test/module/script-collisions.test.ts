@@ -16,7 +16,8 @@ const isUnseeded = (key: unknown): boolean =>
  * V8 hashes without its random seed, and that an attacker could therefore choose to collide.
  */
 function mostUnseeded(run: () => void): number {
-  const [{ set }, { add }] = [Map.prototype, Set.prototype];
+  const { set } = Map.prototype;
+  const { add } = Set.prototype;
   const filled = new Set<Map<unknown, unknown> | Set<unknown>>();
   Map.prototype.set = function (key, value) {
     add.call(filled, this);

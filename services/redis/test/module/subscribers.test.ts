@@ -32,7 +32,8 @@ const change = fc.record({
 it("PUBLISH and PUBSUB count as a model does, and ended shares leave no record", () => {
   const channels = fc.array(textOf("a", "a", "b", "\xff", LONG, "*"), { minLength: 20, maxLength: 20 });
   const property = fc.property(fc.array(change, { minLength: 20, maxLength: 60 }), channels, (changes, published) => {
-    const [driver, model] = [new Driver(), new Map<string, (typeof changes)[number]>()];
+    const driver = new Driver();
+    const model = new Map<string, (typeof changes)[number]>();
     // Each change comes twice, so that numbers also fall to 0.
     const all = [...changes, ...changes.slice(0, 10).map((each) => ({ ...each, count: 0 }))];
     for (const [at, each] of all.entries()) {

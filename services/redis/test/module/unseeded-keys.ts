@@ -7,7 +7,8 @@ const HASHED_LENGTH_MAX = 16_383;
  * therefore choose to collide. Returns a function that stops watching, and returns the first characters of each such key.
  */
 export function observeUnseededKeys(): () => readonly string[] {
-  const [{ set }, { add }] = [Map.prototype, Set.prototype];
+  const { set } = Map.prototype;
+  const { add } = Set.prototype;
   const found: string[] = [];
   const check = (key: unknown): void => {
     if (typeof key === "string" && (key.length > HASHED_LENGTH_MAX || /^[1-9][0-9]{0,9}$/.test(key)))

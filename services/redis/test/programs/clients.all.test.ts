@@ -185,7 +185,8 @@ describe("ioredis", () => {
   it("reads values up to the limit of the genesis", async () => {
     const valueBytesMax = 32 * 1024 * 1024;
     const cluster = await startCluster({ durability: "memory", redis: {}, limits: { valueBytesMax } });
-    const [writer, reader] = [await RespClient.connect(cluster.redisPort(0)), new Redis(cluster.redisPort(1))];
+    const writer = await RespClient.connect(cluster.redisPort(0));
+    const reader = new Redis(cluster.redisPort(1));
     atEnd(() => reader.disconnect());
     const value = "x".repeat(valueBytesMax);
     expect(await writer.run("CONFIG", "GET", "proto-max-bulk-len")).toContain(`"${valueBytesMax}"`);

@@ -33,7 +33,8 @@ const TOTAL = ROUNDS * TRANSACTIONS;
 const WAIT_MS = 180_000;
 
 async function startKafka(): Promise<string> {
-  const [directory, [port, controller]] = [temporaryDirectory("kafka"), await freePorts(2)];
+  const directory = temporaryDirectory("kafka");
+  const [port, controller] = await freePorts(2);
   const options = { cwd: join(HERE, "kafka"), timeout: 600_000 };
   execFileSync("mvn", ["-B", "-q", "dependency:copy-dependencies", `-DoutputDirectory=${directory}`], options);
   const file = join(directory, "server.properties");
@@ -128,7 +129,8 @@ it.runIf(WITH_LARGE_PROGRAMS)(
   "the connectors of docs/feeds.md copy a feed, a stream and a topic",
   { timeout: 900_000 },
   async () => {
-    const [broker, shell] = [await startKafka(), await openShell()];
+    const broker = await startKafka();
+    const shell = await openShell();
     const [a, b] = await Promise.all([startProcessCluster({ replicas: 2 }), startProcessCluster({ replicas: 2 })]);
     const hosts = { a1: a.redisPort(0), a2: a.redisPort(1), b1: b.redisPort(0), b2: b.redisPort(1) };
     const ports = Object.entries({ ...hosts, edge: hosts.a1, centre: hosts.b1 });
@@ -136,11 +138,13 @@ it.runIf(WITH_LARGE_PROGRAMS)(
       ...ports.map(([host, port]) => [`${host}:7001`, `127.0.0.1:${port}`]),
       ["broker:9092", broker],
     ]);
-    const [source, target] = [await RespClient.connect(hosts.a1), await RespClient.connect(hosts.b1)];
+    const source = await RespClient.connect(hosts.a1);
+    const target = await RespClient.connect(hosts.b1);
     for (const line of ["SET user:1 Ada", "FEED.CREATE users PREFIX user:", "XADD readings * degrees 21"])
       await source.run(...line.split(" "));
     const kafka = new Kafka({ brokers: [broker], logLevel: 0, retry: { retries: 12, maxRetryTime: 2000 } });
-    const [producer, consumer] = [kafka.producer(), kafka.consumer({ groupId: "page", maxWaitTimeInMs: 200 })];
+    const producer = kafka.producer();
+    const consumer = kafka.consumer({ groupId: "page", maxWaitTimeInMs: 200 });
     atEnd(() => Promise.all([producer.disconnect(), consumer.disconnect()]).then(() => undefined));
     await producer.connect();
     await producer.send({ topic: "orders", messages: [{ value: "tea" }] });

@@ -13,17 +13,16 @@ it("bull and bee-queue report the results of jobs", async () => {
   const cluster = await startCluster({ redis: {} });
   const at = (index: number) => ({ host: "127.0.0.1", port: cluster.redisPort(index) });
 
-  const [sender, processor] = [new Bull<number>("bull", { redis: at(0) }), new Bull<number>("bull", { redis: at(1) })];
+  const sender = new Bull<number>("bull", { redis: at(0) });
+  const processor = new Bull<number>("bull", { redis: at(1) });
   for (const queue of [sender, processor]) queue.on("error", ignore).setMaxListeners(0);
   void processor.process(5, async ({ data }) => 2 * data);
   const jobs = await Promise.all(numbers.map((number) => sender.add(number)));
   expect(await Promise.all(jobs.map((job) => job.finished()))).toEqual(doubled);
   await Promise.all([sender.close(), processor.close()]);
 
-  const [producer, worker] = [
-    new BeeQueue<number>("bee", { redis: at(0) }),
-    new BeeQueue<number>("bee", { redis: at(1) }),
-  ];
+  const producer = new BeeQueue<number>("bee", { redis: at(0) });
+  const worker = new BeeQueue<number>("bee", { redis: at(1) });
   for (const queue of [producer, worker]) queue.on("error", ignore);
   void worker.process(5, async ({ data }) => 2 * data);
   const results = numbers.map(

@@ -98,7 +98,8 @@ describe.runIf(obstacle === undefined)("JuiceFS", { timeout: 3_600_000 }, () => 
     let longestMs = 0;
     const write = async (folder: string): Promise<void> => {
       for (let number = 0; kills.count < KILLS; number++) {
-        const [name, start] = [`${folder}/${number}`, performance.now()];
+        const name = `${folder}/${number}`;
+        const start = performance.now();
         try {
           await writeSynced(join(path, `${name}.new`), contentOf(name));
           await rename(join(path, `${name}.new`), join(path, name));

@@ -58,7 +58,8 @@ export async function mount(url: string): Promise<Mount> {
   const directory = temporaryDirectory("juicefs");
   // pjdfstest also acts as other users.
   chmodSync(directory, 0o755);
-  const [path, logPath] = [join(directory, "mount"), join(directory, "log")];
+  const path = join(directory, "mount");
+  const logPath = join(directory, "log");
   mkdirSync(path);
   const log = openSync(logPath, "a");
   const local = ["--cache-dir", join(directory, "cache"), "--metrics", "127.0.0.1:0", "--no-agent"];

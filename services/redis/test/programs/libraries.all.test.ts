@@ -79,7 +79,8 @@ describe("libraries under load", () => {
     rows.push("|---|---|---|---|---|---|---|");
     for (const [at, load] of loads.entries()) {
       const { name } = load.program;
-      const [other, own] = [others[at]!, load.cut()];
+      const other = others[at]!;
+      const own = load.cut();
       const { lost, twice } = await load.check(cluster.redisPort(OTHERS[at % OTHERS.length]!));
       rows.push(
         `| ${[name, other.done, listErrors(other), own.done, listErrors(own), lost.length, twice].join(" | ")} |`,

@@ -41,7 +41,8 @@ it.runIf(hasServers)(
     await write(redis, ["ACL", "SETUSER", "mover", "on", `>${PASSWORD}`, "+psync", "+replconf", "+info"]);
     await write(redis, ["EVAL", "for i = 1, 20000 do redis.call('SET', 'user:' .. i, i) end", "0"]);
     await write(redis, ["CONFIG", "SET", "requirepass", PASSWORD], ["SAVE"]);
-    const [fromRedis, fromCluster] = [await openProxy(tlsPort!), await openProxy(shell.port(7000))];
+    const fromRedis = await openProxy(tlsPort!);
+    const fromCluster = await openProxy(shell.port(7000));
     const names = {
       "old.example:6379": `127.0.0.1:${redis.port}`,
       "10.0.0.1 7001": `127.0.0.1 ${fromCluster.port}`,
@@ -53,7 +54,8 @@ it.runIf(hasServers)(
       return shell.serve(`${setUp}\n${follow!.replace("import $OLD", source)}`, { names, until });
     };
 
-    const [added, done] = [new Set<string>(), new Set<string>()];
+    const added = new Set<string>();
+    const done = new Set<string>();
     const startApp = (options: object, name: string) => {
       const child = startProcess([process.execPath, APP, JSON.stringify(options), name], {
         stdio: ["ignore", "pipe", "inherit"],

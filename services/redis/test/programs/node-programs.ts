@@ -126,7 +126,8 @@ async function openSocketServer(run: Run, adapterOf: (run: Run) => Promise<Retur
 const socketIo = (name: string, adapterOf: (run: Run) => Promise<ReturnType<typeof createAdapter>>): Program => ({
   name,
   async run(run) {
-    const [one, other] = [await openSocketServer(run, adapterOf), await openSocketServer(run, adapterOf)];
+    const one = await openSocketServer(run, adapterOf);
+    const other = await openSocketServer(run, adapterOf);
     const received: number[] = [];
     other.client.on("news", (number: number) => received.push(number));
     await expect.poll(async () => (await one.server.fetchSockets().catch(() => [])).length, POLL).toBe(2);

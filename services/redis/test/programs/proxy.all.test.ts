@@ -115,7 +115,8 @@ describe.runIf(WITH_LARGE_PROGRAMS)("behind the proxy", { timeout: TEST_MS }, ()
   });
 
   it("Sidekiq runs each of 10,000 jobs once in 20 faults", async () => {
-    const [faults, jobs] = [20, 500];
+    const faults = 20;
+    const jobs = 500;
     const cluster = await startProcessCluster();
     const proxy = await startProxy(cluster);
     const env = { ...process.env, REDIS_URL: `redis://127.0.0.1:${proxy.port}` };

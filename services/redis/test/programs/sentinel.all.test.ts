@@ -30,7 +30,8 @@ describe("clients that are configured for Sentinel", () => {
 
   it("ioredis leaves an isolated replica while it waits for an element", async () => {
     const worker = new Redis({ sentinels: sentinels(), name: "workers", sentinelRetryStrategy: () => 50 });
-    const [observer, producer] = [new Redis(at(0)), new Redis(at(1))];
+    const observer = new Redis(at(0));
+    const producer = new Redis(at(1));
     atEnd(() => [worker, observer, producer].forEach((client) => void client.disconnect()));
     worker.on("error", ignore);
     await worker.ping();

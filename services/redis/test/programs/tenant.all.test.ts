@@ -12,7 +12,8 @@ it("BullMQ and the cache of node-redis work for a tenant with quotas", async () 
   await call(replica, "USER.SET", "root", "TOKEN", "r".repeat(32), "+@all");
   await call(replica, "USER.SET", "ann", "PASSWORD", "secret", "+@all", "TENANT", "shop");
   const connection = { host: "127.0.0.1", port, username: "ann", password: "secret" };
-  const [queue, events] = [new Queue("mail", { connection }), new QueueEvents("mail", { connection })];
+  const queue = new Queue("mail", { connection });
+  const events = new QueueEvents("mail", { connection });
   const worker = new Worker("mail", async ({ data }) => data.number + 1, { connection });
   atEnd(async () => void (await Promise.all([worker.close(), events.close(), queue.close()])));
   await events.waitUntilReady();

@@ -8,7 +8,8 @@ const WAIT = "XREAD BLOCK 0 STREAMS fatal 0";
 
 /** Lets each linearizable read of the key `fatal` kill the next relay, up to `countMax` times. */
 function killAtRead({ relays, replica }: TestProxy, first = 0, countMax = Infinity): { count: number } {
-  const [read, kills] = [replica.read.bind(replica), { count: 0 }];
+  const read = replica.read.bind(replica);
+  const kills = { count: 0 };
   replica.read = (words, ...rest) => {
     const isFatal = kills.count < countMax && words.some((word) => String(word) === "fatal");
     return isFatal ? relays[first + kills.count++]!.kill() : read(words, ...rest);
@@ -35,7 +36,8 @@ describe("a read", () => {
 
   it("with $ gets the entry that was added during a switch, and so ends only two replicas if that is fatal", async () => {
     const test = await openTestProxy({ relays: 4, limits: { blameMs: 0 } });
-    const [client, { direct, links, proxy, relays, replica }] = [await test.connect(), test];
+    const client = await test.connect();
+    const { direct, links, proxy, relays, replica } = test;
     const addDuringSwitch = async (relay: number, value: string): Promise<string> => {
       send(client, "XREAD BLOCK 0 STREAMS events $");
       await blocked(direct, 1);
@@ -71,7 +73,8 @@ describe("a read", () => {
 
   it("is repeated if a failed replica answers again, but not if it has restarted", async () => {
     const test = await openTestProxy({ relays: 3 });
-    const [client, [first]] = [await test.connect(), test.proxy.cluster.replicas.values()];
+    const client = await test.connect();
+    const [first] = test.proxy.cluster.replicas.values();
     killAtRead(test, 0, 2);
     send(client, "GET fatal");
     await waitUntil(() => test.links.length === 3);

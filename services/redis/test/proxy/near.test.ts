@@ -13,7 +13,8 @@ import {
   type Wire,
 } from "./open-proxy.ts";
 
-const [NEAR, FAR] = [0, 1];
+const NEAR = 0;
+const FAR = 1;
 const FAR_MS = 40;
 
 const replicasOf = ({ proxy }: TestProxy) => [...proxy.cluster.replicas.values()];
@@ -53,7 +54,8 @@ describe("with a near and a distant replica", () => {
   it("a client that always has unanswered writes leaves and returns, and each write is applied once", async () => {
     const test = await openTwoRegions();
     const client = await clientAfter(test, "SELECT 1");
-    let [count, isDone] = [0, false];
+    let count = 0;
+    let isDone = false;
     const writing = (async () => {
       for (send(client, "INCR n"); !isDone; expect(await client.reply()).toBe(`:${++count}`)) send(client, "INCR n");
     })();

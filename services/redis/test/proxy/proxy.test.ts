@@ -72,7 +72,8 @@ describe("after a switch", () => {
   });
 
   it("a write is not repeated in another cluster", async () => {
-    const [test, other] = [await openTestProxy(), await openTestServer()];
+    const test = await openTestProxy();
+    const other = await openTestServer();
     Object.assign(other.replica.genesis, { clusterId: "11".repeat(16) });
     const client = await withOpenWrite(test, "replies");
     test.relays[0]!.target = other.port;
@@ -295,7 +296,9 @@ describe("the proxy", () => {
     const client = await connect();
     send(client, "BLPOP jobs 0");
     await blocked(direct, 1);
-    const [now, count, ms] = [performance.now.bind(performance), replica.submissions.length, SESSION_MS / 3];
+    const now = performance.now.bind(performance);
+    const count = replica.submissions.length;
+    const ms = SESSION_MS / 3;
     replica.advance(ms);
     const clock = vi.spyOn(performance, "now").mockImplementation(() => now() + ms);
     atEnd(() => clock.mockRestore());
@@ -395,7 +398,9 @@ describe("the proxy", () => {
   it("tells a user at its limit of sessions why it cannot write, and serves its reads and other users", async () => {
     const { connect, direct } = await openTestProxy({ server: { solo: { config: { sessionsPerUserMax: 1 } } } });
     await ask(direct, "ACL SETUSER ann on nopass ~* +@all");
-    const [first, second, other] = [await connect(), await connect(), await connect()];
+    const first = await connect();
+    const second = await connect();
+    const other = await connect();
     await ask(first, "INCR n");
     expect(await ask(second, "INCR n; GET n")).toMatch(/^-ERR this user has reached its limit of 1 sessions.*; "1"$/);
     expect(await ask(other, "AUTH ann any; INCR n")).toBe("OK; :2");
@@ -476,7 +481,8 @@ describe("the proxy", () => {
 
   it("disconnects the client with the largest buffers at its memory limit", async () => {
     const { connect } = await openTestProxy({ limits: { heldBytesMax: 100_000 } });
-    const [hostile, other] = [await connect(), await connect()];
+    const hostile = await connect();
+    const other = await connect();
     hostile.write(`*2\r\n$4\r\nECHO\r\n$300000\r\n${"x".repeat(200_000)}`);
     expect([await hostile.end(), await ask(other, "PING")]).toEqual(["", "PONG"]);
   });
@@ -502,7 +508,8 @@ describe("a tenant behind the proxy", () => {
 
   it("soon gets back the room that a large delivered reply takes", async () => {
     const test = await openTestProxy({ limits: { sessionIdleMs: 300_000 } });
-    const [large, small] = [await signIn(test, "BYTES 15000000"), await test.connect()];
+    const large = await signIn(test, "BYTES 15000000");
+    const small = await test.connect();
     await ask(small, "INCR n");
     await ask(large, "SETRANGE page 4000000 x; GETEX page");
     await waitUntil(async () => (await sessionsOf(test.direct)).length === 1);

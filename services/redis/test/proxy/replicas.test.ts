@@ -62,7 +62,8 @@ it.each([{ state: "slow" }, { hasCaughtUp: false }] as const)(
   "the proxy is ready, moves no client and serves new ones if all replicas have %o",
   async (status) => {
     const { connect, proxy } = await openTestProxy({ relays: 2 });
-    const [old, added] = [await connect(), await connect()];
+    const old = await connect();
+    const added = await connect();
     send(old, "BLPOP jobs 0");
     for (const relay of [0, 1]) pretend(proxy, relay, { ...status, member: `r${relay}` });
     await afterChecks(proxy, 3);
@@ -75,9 +76,12 @@ it.each([{ state: "slow" }, { hasCaughtUp: false }] as const)(
 it("the proxy adopts only a cluster that has replaced its own, and sends it no old write or subscriber", async () => {
   let log = "";
   const logger = { ...SILENT, warn: (...entry: unknown[]) => void (log += JSON.stringify(entry)) };
-  const [test, next] = [await openTestProxy({ relays: 2, logger }), await openTestServer()];
+  const test = await openTestProxy({ relays: 2, logger });
+  const next = await openTestServer();
   const [first, second] = test.relays as [Relay, Relay];
-  const [oldId, oldPort, newId] = [test.replica.genesis.clusterId, first.target, "11".repeat(16)];
+  const oldId = test.replica.genesis.clusterId;
+  const oldPort = first.target;
+  const newId = "11".repeat(16);
   const logged = (text: string) => waitUntil(() => log.includes(text), text);
   const move = (relay: Relay, port: number): void => {
     relay.kill();
@@ -110,10 +114,8 @@ it("the proxy adopts only a cluster that has replaced its own, and sends it no o
 });
 
 it("the proxy moves to a restored copy only after a long failure of its own cluster", async () => {
-  const [{ connect, direct, limit, proxy, relays }, copy] = [
-    await openTestProxy({ relays: 2 }),
-    await openTestServer(),
-  ];
+  const { connect, direct, limit, proxy, relays } = await openTestProxy({ relays: 2 });
+  const copy = await openTestServer();
   const [live, drill] = relays as [Relay, Relay];
   const [replica] = proxy.cluster.replicas.values();
   await ask(direct, "SET k live");

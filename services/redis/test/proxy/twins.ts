@@ -14,7 +14,8 @@ import { afterChecks, ask, openTestProxy, send, type TestProxy } from "./open-pr
 import { LARGE_LOOP, type Pipeline, pipelineOf, SET_UP, SHOWS_LOG, STEPS_PER_COMMIT } from "./pipelines.ts";
 
 const CHECK_MS = 5;
-const [SMALL, LARGE] = [encoded(["DBSIZE"]), encoded(["EVAL_RO", LARGE_LOOP, "0"])];
+const SMALL = encoded(["DBSIZE"]);
+const LARGE = encoded(["EVAL_RO", LARGE_LOOP, "0"]);
 const SOLO = { modules: MODULES, clock: () => 1_000_000, config: { stepsPerCommit: STEPS_PER_COMMIT } };
 
 export interface Pair {
@@ -35,7 +36,8 @@ async function repliesTo(client: RespClient, pipeline: Pipeline): Promise<readon
 }
 
 export async function compare({ proxied, unbroken }: Pair, pipeline: Pipeline): Promise<void> {
-  const [actual, expected] = [await repliesTo(proxied, pipeline), await repliesTo(unbroken, pipeline)];
+  const actual = await repliesTo(proxied, pipeline);
+  const expected = await repliesTo(unbroken, pipeline);
   expect(actual, `a difference after ${pipeline.map((words) => words.join(" ")).join("; ")}`).toEqual(expected);
 }
 
@@ -103,7 +105,8 @@ export class Twins {
 
   /** Lets the proxy give up within a pipeline of writes. The other replica then gets those that the client's next read shows. */
   async outage(pair: Pair): Promise<void> {
-    const [{ limit, proxy, replica }, count] = [this.#test, 4];
+    const { limit, proxy, replica } = this.#test;
+    const count = 4;
     await compare(pair, pipelineOf("CLIENT TRACKING OFF; SET outage 0"));
     this.#outageIn = this.#chance.between(1, count);
     send(pair.proxied, Array(count).fill("INCR outage").join("; "));
@@ -135,7 +138,9 @@ export class Twins {
   }
 
   #disturbSubmissions(alter: Alter): void {
-    const [chance, delayed, { links, replica }] = [this.#chance, this.#delayed, this.#test];
+    const chance = this.#chance;
+    const delayed = this.#delayed;
+    const { links, replica } = this.#test;
     const submit = replica.submit.bind(replica);
     replica.submit = (submission, answer) => {
       if (chance.once(3)) chance.pick(links.slice(-4)).deliverLate();

@@ -46,7 +46,8 @@ describe.skipIf(!hasReference())("ACL DRYRUN compared with Redis 7.4", () => {
     const found: string[] = [];
     for (const words of lines) for (const client of [real, own]) client.send(["ACL", "DRYRUN", "u", ...words]);
     for (const words of lines) {
-      const [expected, actual] = [await real.reply(), await own.reply()];
+      const expected = await real.reply();
+      const actual = await own.reply();
       if (!expected.startsWith("-ERR") && (expected === "OK") !== (actual === "OK"))
         found.push(`${rules.join(" ")}: ${words.join(" ").slice(0, 60)}: ${actual}`);
     }
@@ -55,7 +56,8 @@ describe.skipIf(!hasReference())("ACL DRYRUN compared with Redis 7.4", () => {
 
   it("permits the same commands for each category, each access to keys, and random rules", async () => {
     const server = await RedisServer.start();
-    const [real, { root: own }] = [await RespClient.connect(server.port), await open([])];
+    const real = await RespClient.connect(server.port);
+    const { root: own } = await open([]);
     const examples = COMMANDS.filter(({ name }) => !name.includes(".")).flatMap((command) =>
       examplesOf(command).filter(
         (words) => words[0] === command.name && ![STRICTER, NEWER].some((each) => each.test(words.join(" "))),
@@ -172,7 +174,8 @@ describe("rules", () => {
     await say(root, "MSET classified 1 own:a 1");
     for (const client of [ann, reader])
       for (const words of [["KEYS", "*"], ["SCAN", "0"], ["CHANGES.READ", "1"], ["QUIT"]]) client.send(words);
-    const [heard, read] = [await ann.end(), await reader.end()];
+    const heard = await ann.end();
+    const read = await reader.end();
     expect(heard).toMatch(/__keyspace@0__:own:a/);
     expect(heard + read).not.toContain("classified");
   });
@@ -207,7 +210,8 @@ it("MONITOR and SLOWLOG show no secret inside any command that contains others",
 describe("the user default", () => {
   it("keeps a cluster open beside other users, until it gets a password, and opens it again", async () => {
     const { connect, replica, root } = await open(["ACL SETUSER ann on >secret ~* +get"]);
-    const [old, subscriber] = [await connect(), await connect()];
+    const old = await connect();
+    const subscriber = await connect();
     await say(subscriber, "SUBSCRIBE news");
     expect([await say(old, "SET a 1"), replica.stats()?.isOpenDespiteUsers]).toEqual(["OK", true]);
     expect(await say(root, "ACL SETUSER default >secret")).toBe("OK");
@@ -276,7 +280,9 @@ describe("the clients of a tenant", () => {
 
   it("wait for its keys and its votes", async () => {
     const { as, root } = await open(TENANTS);
-    const [ann, popper, waiter] = [await as("ann"), await as("ann"), await as("ann")];
+    const ann = await as("ann");
+    const popper = await as("ann");
+    const waiter = await as("ann");
     for (const line of ["PANEL.SET ops VOTERS ann", "VOTE.OPEN ops subject 60000"]) await say(ann, line);
     popper.send(["BLPOP", "jobs", "0"]);
     waiter.send(["VOTE.WAIT", "1", "0"]);
@@ -296,7 +302,8 @@ describe("the clients of a tenant", () => {
 
   it("are woken although another user waits for the name of their key with its prefix", async () => {
     const { as, root } = await open(TENANTS);
-    const [intruder, popper] = [await as("root"), await as("ann")];
+    const intruder = await as("root");
+    const popper = await as("ann");
     for (const [at, client] of [intruder, popper].entries()) {
       client.send(["BLPOP", at === 0 ? `${tenantPrefix(16)}jobs` : "jobs", "0"]);
       await waitUntil(async () => (await say(root, "INFO clients")).includes(`blocked_clients:${at + 1}`));
@@ -307,7 +314,8 @@ describe("the clients of a tenant", () => {
 
   it("change neither the replica nor the clients of others", async () => {
     const { as, root } = await open(TENANTS);
-    const [ann, bob] = [await as("ann"), await as("bob")];
+    const ann = await as("ann");
+    const bob = await as("bob");
     const id = (await say(bob, "CLIENT ID")).slice(1);
     expect([await say(ann, `CLIENT KILL ID ${id}`), await say(ann, "CONFIG SET slowlog-max-len 7")]).toEqual([
       ":0",
@@ -329,7 +337,8 @@ describe("the clients of a tenant", () => {
 
   it("are limited in number, and lose their sign-in if their user is created again in another tenant", async () => {
     const { as, connect, root } = await open([...TENANTS, "TENANT.SET shop CONNECTIONS 1"]);
-    const [first, second] = [await as("ann"), await connect()];
+    const first = await as("ann");
+    const second = await connect();
     expect(await say(second, "AUTH ann secret")).toMatch(/^-QUOTA the tenant may have 1 connections/);
     await say(first, "RESET");
     expect(await say(second, "AUTH ann secret")).toBe("OK");

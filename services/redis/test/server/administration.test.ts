@@ -35,7 +35,8 @@ describe("ACL", () => {
 describe("CLIENT PAUSE", () => {
   it("lets the clients wait before their next write, and answers all commands in order afterwards", async () => {
     const { connect } = await openTestServer();
-    const [admin, client] = [await connect(), await connect()];
+    const admin = await connect();
+    const client = await connect();
     expect(await admin.run("CLIENT", "PAUSE", "60000", "WRITE")).toBe("OK");
     client.send(["GET", "a"], ["SET", "a", "1"], ["GET", "a"]);
     expect(await client.reply()).toBe("nil");

@@ -36,9 +36,11 @@ describe("a command that waits for a key", () => {
 
   it("reads no entry and runs one query to find the position of $, however many streams it names", async () => {
     const { connect, replica } = await openTestServer();
-    const [reader, writer] = [await connect(), await connect()];
+    const reader = await connect();
+    const writer = await connect();
     await writer.run("XADD", "s", "1-1", "n", "old");
-    const [readStale, unpaid] = [replica.readStale.bind(replica), [] as unknown[]];
+    const readStale = replica.readStale.bind(replica);
+    const unpaid = [] as unknown[];
     replica.readStale = (...args) => {
       const outcome = readStale(...args);
       unpaid.push(outcome);
@@ -57,7 +59,8 @@ describe("a command that waits for a key", () => {
     const client = await (await openTestServer()).connect();
     expect(await client.run("SETTING.SET", "step-limit", "20000")).toBe("OK");
     await client.run("XADD", "s", "1700000000000-1", "n", "old");
-    const [keys, ids] = [Array<string>(4600).fill("s"), Array<string>(4600).fill("$")];
+    const keys = Array<string>(4600).fill("s");
+    const ids = Array<string>(4600).fill("$");
     const exceeded = await client.run("STREAM.LASTIDS", ...keys);
     expect(exceeded).toContain("20000 steps");
     expect(await client.run("XREAD", "STREAMS", ...keys, ...ids)).not.toBe(exceeded);
@@ -204,7 +207,9 @@ describe("a pop that waits for missing keys", () => {
     ["a script", [["EVAL", "return redis.call('RPUSH', ARGV[1], 'a')", "0", "queue"]]],
   ])("takes an element in the commit in which %s of its replica adds it", async (_, commands) => {
     const { clients, cluster } = await openClusterClients(7);
-    const [first, second, pusher] = [clients[0]!, clients[3]!, clients[6]!];
+    const first = clients[0]!;
+    const second = clients[3]!;
+    const pusher = clients[6]!;
     for (const client of [first, second, pusher]) await client.run("SELECT", "2");
     const popped = first.run("BLPOP", "queue", "0");
     await untilBlocked(pusher, 1);
@@ -221,7 +226,9 @@ describe("a pop that waits for missing keys", () => {
     ["BLMOVE queue done LEFT RIGHT 0", '"a"'],
   ])("keeps its place if a write names its key and adds no element: %s", async (line, reply) => {
     const { connect } = await openTestServer();
-    const [first, second, writer] = [await connect(), await connect(), await connect()];
+    const first = await connect();
+    const second = await connect();
+    const writer = await connect();
     const popped = first.run(...line.split(" "));
     await untilBlocked(writer, 1);
     second.send(["BLPOP", "queue", "0"]);
@@ -234,7 +241,8 @@ describe("a pop that waits for missing keys", () => {
 
   it("fails as soon as it has an element to move to a key of another type", async () => {
     const { connect } = await openTestServer();
-    const [mover, writer] = [await connect(), await connect()];
+    const mover = await connect();
+    const writer = await connect();
     await writer.run("SET", "done", "text");
     const moved = mover.run("BLMOVE", "queue", "done", "LEFT", "RIGHT", "0");
     await untilBlocked(writer, 1);

@@ -12,7 +12,8 @@ describe("Redis servers of a cluster", () => {
     const { connect } = await start();
     const clients = [await connect(0), await connect(1), await connect(2)];
     for (let at = 0; at < 60; at++) {
-      const [writer, reader] = [clients[at % 3]!, clients[(at + 1) % 3]!];
+      const writer = clients[at % 3]!;
+      const reader = clients[(at + 1) % 3]!;
       expect(await writer.run("SET", "a", String(at))).toBe("OK");
       expect(await reader.run("GET", "a")).toBe(`"${at}"`);
     }
@@ -30,7 +31,9 @@ describe("Redis servers of a cluster", () => {
 
   it("take a command of 8 MiB, and serve other clients meanwhile", async () => {
     const { connect } = await start();
-    const [large, small, reader] = [await connect(0), await connect(0), await connect(1)];
+    const large = await connect(0);
+    const small = await connect(0);
+    const reader = await connect(1);
     const value = "x".repeat(8 * 1024 * 1024);
     large.send(["SET", "a", value], ["STRLEN", "a"], ["MULTI"], ["SET", "b", value], ["APPEND", "b", ""], ["EXEC"]);
     expect(await small.run("SET", "c", "1")).toBe("OK");
@@ -64,7 +67,8 @@ describe("Redis servers of a cluster", () => {
 
   it("abort EXEC if a watched key is changed through another replica", async () => {
     const { connect } = await start();
-    const [one, two] = [await connect(0), await connect(1)];
+    const one = await connect(0);
+    const two = await connect(1);
     await one.run("SET", "a", "1");
     one.send(["WATCH", "a"], ["GET", "a"], ["MULTI"], ["INCR", "a"]);
     expect(await one.replies(4)).toEqual(["OK", '"1"', "OK", "QUEUED"]);
@@ -110,14 +114,16 @@ describe("Redis servers of a cluster", () => {
 
   it("work in a Byzantine-tolerant cluster", async () => {
     const { connect } = await start({ replicas: 4, byzantine: 1 });
-    const [one, two] = [await connect(0), await connect(3)];
+    const one = await connect(0);
+    const two = await connect(3);
     expect(await one.run("SET", "a", "1")).toBe("OK");
     expect(await two.run("INCR", "a")).toBe(":2");
   });
 
   it("delete an expired key on every replica", async () => {
     const { connect } = await start();
-    const [one, two] = [await connect(0), await connect(2)];
+    const one = await connect(0);
+    const two = await connect(2);
     expect(await one.run("SET", "a", "1", "PX", "150")).toBe("OK");
     await expect.poll(() => two.run("EXISTS", "a"), { timeout: 10_000 }).toBe(":0");
     expect(await one.run("GET", "a")).toBe("nil");

@@ -120,7 +120,8 @@ class World {
 
   /** Returns a random write command that changes the keys on which clients are blocked. */
   change(): string {
-    const [key, id] = [this.rng.pick(["x", "y"]), this.nextId++];
+    const key = this.rng.pick(["x", "y"]);
+    const id = this.nextId++;
     const push = `RPUSH ${key} ${id}`;
     const both = `TXN THEN 3 RPUSH x ${id} 3 RPUSH y ${id}`;
     if (this.focus === "lists") return this.rng.pick([push, both, "DEL x y"]);
@@ -175,7 +176,8 @@ class World {
 
   #disturb(): void {
     const { rng } = this;
-    const [choice, database] = [rng.integer(20), rng.pick([0, 0, 0, 1])];
+    const choice = rng.integer(20);
+    const database = rng.pick([0, 0, 0, 1]);
     if (this.focus === "types" || this.focus === "lists") this.foreign(this.change());
     else if (this.focus === "all" && choice < 11) this.foreign(this.change(), database);
     else if (this.focus === "transactions" || choice < 16) {

@@ -148,7 +148,9 @@ describe("a connection with blocking commands", () => {
     "gets an element that the older command %s cannot take",
     async (line) => {
       const replica = createSoloReplica();
-      const [older, younger, writer] = [connect(replica), connect(replica), connect(replica)];
+      const older = connect(replica);
+      const younger = connect(replica);
+      const writer = connect(replica);
       older.send(line);
       younger.send("BLPOP queue 0");
       await waitUntil(() => [older, younger].every(({ connection }) => RedisHandler.of(connection).blocking.isWaiting));
@@ -162,7 +164,8 @@ describe("a connection with blocking commands", () => {
 
   it("gets an element when an earlier key of another type is removed", async () => {
     const replica = createSoloReplica();
-    const [waiting, writer] = [connect(replica), connect(replica)];
+    const waiting = connect(replica);
+    const writer = connect(replica);
     const { blocking } = RedisHandler.of(waiting.connection);
     waiting.send("BLPOP text queue 0");
     for (const line of ["SET text 1", "RPUSH queue a", "DEL text"]) {
@@ -175,7 +178,8 @@ describe("a connection with blocking commands", () => {
 
   it("gets an element if the first attempt of an older command takes one from another key", async () => {
     const replica = createSoloReplica();
-    const [older, younger] = [connect(replica), connect(replica)];
+    const older = connect(replica);
+    const younger = connect(replica);
     younger.send("SESSION.OPEN");
     const [id] = await younger.texts(1);
     // While this write is open, the first attempt enters the log at once.

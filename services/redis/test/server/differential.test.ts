@@ -170,7 +170,8 @@ describe.runIf(atScale("all") && isRedisInstalled)("Redis server compared with R
     ];
     for (const session of sessions) {
       for (const words of session) {
-        const [ours, theirs] = [await clients[0].run(...words), await clients[1].run(...words)];
+        const ours = await clients[0].run(...words);
+        const theirs = await clients[1].run(...words);
         expect.soft(ours, words.join(" ")).toBe(theirs);
       }
     }
@@ -207,7 +208,8 @@ describe.runIf(atScale("all") && isRedisInstalled)("Redis server compared with R
       if (words[0] === "SELECT" && isQueueing[who] === true) continue;
       if (words[0] === "MULTI") isQueueing[who] = true;
       if (words[0] === "EXEC") isQueueing[who] = false;
-      const [ours, theirs] = [await clients[who]![0].run(...words), await clients[who]![1].run(...words)];
+      const ours = await clients[who]![0].run(...words);
+      const theirs = await clients[who]![1].run(...words);
       expect(ours, `${step}: ${words.join(" ")}`).toBe(theirs);
     }
   });
@@ -238,7 +240,8 @@ describe.runIf(atScale("all") && isRedisInstalled)("Redis server compared with R
         expect.soft(mine, words.join(" ")).toEqual(redis);
       }
       // Redis returns more fields, such as the complexity. Compare only the common ones.
-      const [mine, redis] = [await ours.run("COMMAND", "DOCS", "get"), await theirs.run("COMMAND", "DOCS", "get")];
+      const mine = await ours.run("COMMAND", "DOCS", "get");
+      const redis = await theirs.run("COMMAND", "DOCS", "get");
       const known = '"group" "string"';
       expect(mine).toContain(known);
       expect(redis).toContain(known);
@@ -270,7 +273,8 @@ describe.runIf(atScale("all") && isRedisInstalled)("Redis server compared with R
     for (const stream of streams) {
       const clients = await pair();
       for (const client of clients) client.write(stream);
-      const [ours, theirs] = [await clients[0].end(), await clients[1].end()];
+      const ours = await clients[0].end();
+      const theirs = await clients[1].end();
       expect(ours, JSON.stringify(stream.slice(0, 40))).toBe(theirs);
     }
   });

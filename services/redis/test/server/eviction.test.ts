@@ -10,10 +10,8 @@ const QUIET_MS = 600;
 
 it("a replica reports reads to the others, and then the cluster is silent", async () => {
   const cluster = await startCluster({ durability: "memory", redis: {} });
-  const [reader, other] = [
-    await RespClient.connect(cluster.redisPort(0)),
-    await RespClient.connect(cluster.redisPort(1)),
-  ];
+  const reader = await RespClient.connect(cluster.redisPort(0));
+  const other = await RespClient.connect(cluster.redisPort(1));
   await other.run("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu");
   await other.run("SET", "a", "1");
   const before = await other.run("OBJECT", "FREQ", "a");

@@ -4,7 +4,8 @@ import { openTestServer } from "./open-server.ts";
 
 it("the Redis server lets no client choose collisions in a hash table", async () => {
   const { connect } = await openTestServer();
-  const [client, broadcast] = [await connect(), await connect()];
+  const client = await connect();
+  const broadcast = await connect();
   for (const each of [client, broadcast]) await each.run("HELLO", "3");
   await client.run("CLIENT", "TRACKING", "ON");
   await broadcast.run("CLIENT", "TRACKING", "ON", "BCAST");

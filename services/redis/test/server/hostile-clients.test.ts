@@ -46,7 +46,8 @@ it("no command of the server fails internally, alone or in a transaction", async
 describe("a replica serves other clients", () => {
   it("during a pipeline of long stale reads", async () => {
     const { connect } = await openTestServer({ solo: { config: FEW_STEPS } });
-    const [hostile, other] = [await connect(), await connect()];
+    const hostile = await connect();
+    const other = await connect();
     hostile.send(["READ.MODE", "STALE"], ...times(1000, () => ["EVAL_RO", "while true do end", "0"]), [
       "SET",
       "ended",
@@ -69,7 +70,8 @@ describe("a replica serves other clients", () => {
 
 it("a server limits client names, the words of its commands, and the lines of MONITOR", async () => {
   const { connect } = await openTestServer();
-  const [client, monitor] = [await connect(), await connect()];
+  const client = await connect();
+  const monitor = await connect();
   await monitor.run("MONITOR");
   expect(await client.run("CLIENT", "SETNAME", "x".repeat(200_000))).toContain("more than 1024 bytes");
   expect((await monitor.reply()).length).toBeLessThan(70_000);
@@ -79,7 +81,8 @@ it("a server limits client names, the words of its commands, and the lines of MO
 
 it("a replica refuses to wait for too many keys until other waits end", async () => {
   const { connect } = await openTestServer();
-  const [first, second] = [await connect(), await connect()];
+  const first = await connect();
+  const second = await connect();
   const keys = (prefix: string) => times(33_000, (nth) => prefix + nth);
   first.send(["BLPOP", ...keys("a"), "0"]);
   await waitUntil(async () => (await second.run("INFO", "clients")).includes("blocked_clients:1"));

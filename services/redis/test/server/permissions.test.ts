@@ -103,7 +103,8 @@ describe("a subscriber", () => {
 
   it("that has not signed in is disconnected when the first user is created", async () => {
     const { connect } = await openTestServer({ makeAccess: createTestAccess });
-    const [stranger, root] = [await connect(), await connect()];
+    const stranger = await connect();
+    const root = await connect();
     await stranger.run("SUBSCRIBE", "news");
     await root.run(...setUser("root", "+@all"));
     await root.run("AUTH", tokenOf("root"));

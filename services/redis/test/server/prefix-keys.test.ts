@@ -8,7 +8,8 @@ const namesIn = (reply: string): string[] => (JSON.parse(reply.replaceAll('" "',
 /** Starts a server whose database is too large for `KEYS` to scan within the step limit. Every hundredth key begins with `hit:`. */
 async function openFilled() {
   const { connect, replica } = await openTestServer({ makeAccess: createTestAccess });
-  const [reader, writer] = [await connect(), await connect()];
+  const reader = await connect();
+  const writer = await connect();
   const names = Array.from({ length: KEYS }, (_, at) => `${at % 100 === 0 ? "hit" : "other"}:${at}`);
   await writer.run("MSET", ...names.flatMap((name) => [name, "1"]));
   await writer.run("SETTING.SET", "step-limit", "20000");

@@ -25,7 +25,8 @@ describe("messages", () => {
       while (!messages.at(-1)?.includes('"last"')) messages.push(await client.reply());
       return messages.map((message) => message.split(" ").at(-1));
     };
-    const [left, right] = [await seen(one), await seen(two)];
+    const left = await seen(one);
+    const right = await seen(two);
     expect(left.slice(-21)).toEqual(right.slice(-21));
     expect(await three.reply()).toBe('["smessage" "news" "shard"]');
   });
@@ -44,7 +45,8 @@ describe("messages", () => {
 
   it("tell about new keys on request", async () => {
     const { connect } = await openTestServer();
-    const [subscriber, writer] = [await connect(), await connect()];
+    const subscriber = await connect();
+    const writer = await connect();
     await writer.run("CONFIG", "SET", "notify-keyspace-events", "En");
     await subscriber.run("SUBSCRIBE", "__keyevent@0__:new");
     writer.send(["SET", "a", "1"], ["SET", "a", "2"], ["RPUSH", "b", "1"]);
@@ -59,7 +61,8 @@ describe("messages", () => {
     await writer.run("CONFIG", "SET", "notify-keyspace-events", "E$");
     await writer.run("SET", "after", "1");
     expect(await subscriber.reply()).toBe('["pmessage" "*" "__keyevent@0__:set" "after"]');
-    const [admin, token] = [await (await openTestServer({ makeAccess: createAccess })).connect(), "t".repeat(32)];
+    const admin = await (await openTestServer({ makeAccess: createAccess })).connect();
+    const token = "t".repeat(32);
     await ask(
       admin,
       `ACL SETUSER default on nopass ~* &* +@all; TENANT.SET t; USER.SET t TOKEN ${token} +@all TENANT t`,
@@ -104,7 +107,8 @@ describe("the numbers of subscribers", () => {
 
   it.each(["", "P"])("have an unconfirmed %sUNSUBSCRIBE of another client of the same replica", async (kind) => {
     const { connect, replica } = await openTestServer();
-    const [subscriber, publisher] = [await connect(), await connect()];
+    const subscriber = await connect();
+    const publisher = await connect();
     await ask(subscriber, `${kind}SUBSCRIBE a b`);
     await subscriber.reply();
     // The second report must wait for the first, so a PUBLISH could overtake it.
@@ -166,7 +170,8 @@ describe("a replica with expensive patterns", () => {
 
   async function subscribe(count: number, deliveryMs: number) {
     const { connect, refusals } = await openTestServer({ limits: { deliveryMs } });
-    const [subscriber, other] = [await connect(), await connect()];
+    const subscriber = await connect();
+    const other = await connect();
     subscriber.send(["PSUBSCRIBE", "*", ...Array.from({ length: count }, (_, nth) => `*${"a".repeat(500)}${nth}`)]);
     await subscriber.replies(count + 1);
     return { subscriber, other, refusals };
@@ -213,8 +218,10 @@ describe("a tenant with slow patterns", () => {
     { deliveryMs: 200, disconnected: ["undelivered-messages"] },
   ])("neither delays nor disconnects another tenant: %o", async ({ deliveryMs, disconnected }) => {
     const { refusals, signIn } = await openTenants({ limits: { deliveryMs } });
-    const [slow, noisy] = [await signIn("noisy"), await signIn("noisy")];
-    const [listener, publisher] = [await signIn("quiet"), await signIn("quiet")];
+    const slow = await signIn("noisy");
+    const noisy = await signIn("noisy");
+    const listener = await signIn("quiet");
+    const publisher = await signIn("quiet");
     slow.send(["PSUBSCRIBE", ...Array.from({ length: 200 }, (_, nth) => `*${"a".repeat(500)}b${nth}`)]);
     await slow.replies(200);
     await listener.run("PSUBSCRIBE", "n*");
@@ -228,7 +235,8 @@ describe("a tenant with slow patterns", () => {
 
   it("leaves memory for the subscriptions of another tenant", async () => {
     const { signIn } = await openTenants({ clientMemoryBytes: 2_000_000 });
-    const [noisy, quiet] = [await signIn("noisy"), await signIn("quiet")];
+    const noisy = await signIn("noisy");
+    const quiet = await signIn("quiet");
     let reply = "";
     for (let nth = 0; !reply.includes("ERR"); nth++) reply = await noisy.run("PSUBSCRIBE", `${"a".repeat(50)}${nth}`);
     expect(reply).toContain("the subscriptions of the tenant exceed its share");
@@ -239,7 +247,8 @@ describe("a tenant with slow patterns", () => {
 describe("a client with subscriptions", () => {
   it("makes only a limited number of confirmations wait, and none after it has closed", async () => {
     const { connect, replica } = await openTestServer();
-    const [client, other] = [await connect(), await connect()];
+    const client = await connect();
+    const other = await connect();
     const { whenCounted } = SubscriberReports.prototype;
     let waiting = 0;
     const spy = vi.spyOn(SubscriberReports.prototype, "whenCounted");
@@ -263,7 +272,8 @@ describe("a client with subscriptions", () => {
 
   it("gets an error at the memory limit, until it ends a subscription", async () => {
     const client = await (await openTestServer({ clientMemoryBytes: 800_000 })).connect();
-    const [first, second] = ["a".repeat(1000), "b".repeat(1000)];
+    const first = "a".repeat(1000);
+    const second = "b".repeat(1000);
     expect(await client.run("PSUBSCRIBE", first)).toContain(":1]");
     expect(await client.run("PSUBSCRIBE", second)).toContain("subscriptions exceed the limit");
     await client.run("PUNSUBSCRIBE", first);

@@ -82,7 +82,8 @@ describe("Redis server", () => {
 
   it("queues no more of a transaction than fits into a command", async () => {
     const { connect, replica } = await openTestServer({ solo: { config: { commandBytesMax: 256 * 1024 } } });
-    const [client, other] = [await connect(), await connect()];
+    const client = await connect();
+    const other = await connect();
     const held = (): Promise<number> => heldBy(other);
     const big = "x".repeat(replica.machineConfig.commandBytesMax / 4);
     for (const queue of [
@@ -109,7 +110,8 @@ describe("Redis server", () => {
 
   it("watches no more keys than fit into a command", async () => {
     const { connect } = await openTestServer({ solo: { config: { commandBytesMax: 256 * 1024 } } });
-    const [client, other] = [await connect(), await connect()];
+    const client = await connect();
+    const other = await connect();
     const held = (): Promise<number> => heldBy(other);
     const keys = (name: number): string[] => Array.from({ length: 50 }, (_, at) => `${name}:${at}:`.padEnd(1000, "k"));
     const watch = (name: number): string[] => ["WATCH", ...keys(name), ...keys(name)];
@@ -186,7 +188,8 @@ describe("Redis server", () => {
 
   it("refuses more than clientsMax clients", async () => {
     const { connect, port, server } = await openTestServer({ limits: { clientsMax: 2 } });
-    const [first] = [await connect(), await connect()];
+    const first = await connect();
+    await connect();
     await first!.run("PING");
     const third = await RespClient.connect(port);
     atEnd(() => third.close());
@@ -266,7 +269,8 @@ describe("Redis server", () => {
   it("applies the settings timeout and maxclients, and keeps an idle subscriber", async () => {
     useTestClock();
     const { connect, refusals } = await openTestServer({ maxclients: 2, timeout: 30 });
-    const [subscriber, idle] = [await connect(), await connect()];
+    const subscriber = await connect();
+    const idle = await connect();
     subscriber.send(["SUBSCRIBE", "news"]);
     idle.send(["CONFIG", "GET", "timeout", "maxclients"]);
     expect(await (await connect()).end()).toContain("max number of clients");
@@ -276,7 +280,9 @@ describe("Redis server", () => {
 
   it("disconnects the client with the largest buffers at the memory limit", async () => {
     const { connect, refusals, server } = await openTestServer({ clientMemoryBytes: 1_000_000 });
-    const [small, large, observer] = [await connect(), await connect(), await connect()];
+    const small = await connect();
+    const large = await connect();
+    const observer = await connect();
     small.write(`*2\r\n$400000\r\n${"x".repeat(200_000)}`);
     await waitUntil(async () => (await heldBy(observer)) >= 200_000);
     large.write(`*2\r\n$2000000\r\n${"x".repeat(1_500_000)}`);
@@ -362,7 +368,8 @@ describe("Redis server", () => {
 
   it("names, lists and disconnects clients", async () => {
     const { connect } = await openTestServer();
-    const [one, two] = [await connect(), await connect()];
+    const one = await connect();
+    const two = await connect();
     expect(await one.run("CLIENT", "SETNAME", "with blank")).toMatch(/^-ERR Client names cannot contain/);
     expect(await one.run("CLIENT", "SETNAME", "ann")).toBe("OK");
     expect(await one.run("CLIENT", "SETINFO", "LIB-NAME", "test")).toBe("OK");
@@ -420,7 +427,8 @@ describe("Redis server", () => {
     await root.run("AUTH", "root", "r00t-secret");
     await root.run("USER.SET", "mute", "PASSWORD", "mute-secret", "+info", "+memory|doctor");
     await root.run("USER.SET", "ann", "PASSWORD", "ann-secret", "+@read", "+info", "+memory|stats");
-    const [mute, ann] = [await connect(), await connect()];
+    const mute = await connect();
+    const ann = await connect();
     expect(await mute.run("AUTH", "mute", "mute-secret")).toBe("OK");
     expect(await ann.run("AUTH", "ann", "ann-secret")).toBe("OK");
     const noPermission = "-NOPERM this user has no permissions to run the 'memory|usage' command";
@@ -560,7 +568,8 @@ describe("Redis server", () => {
 
   it("keeps both of two concurrent changes of maxmemory and its policy", async () => {
     const { connect, replica } = await openTestServer();
-    const [one, other] = [await connect(), await connect()];
+    const one = await connect();
+    const other = await connect();
     replica.delay(50);
     await Promise.all([
       one.run("CONFIG", "SET", "maxmemory-policy", "volatile-ttl"),
@@ -653,7 +662,8 @@ describe("Redis server", () => {
 
   it("answers a client during a flood of another client", async () => {
     const { connect } = await openTestServer();
-    const [loud, quiet] = [await connect(), await connect()];
+    const loud = await connect();
+    const quiet = await connect();
     const flood = scaled({ small: 20_000, all: 300_000 });
     let answered = 0;
     loud.socket.on("data", (text: string) => {

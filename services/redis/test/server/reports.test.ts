@@ -148,7 +148,8 @@ describe("a slow script among many fast commands", () => {
 
   it("is the only entry of the slow log, with its arguments and its client", async () => {
     const { client, server } = await runLoad();
-    const [command, address] = [`EVAL ${SCRIPT} 0`, expect.stringMatching(/^127\.0\.0\.1:/)];
+    const command = `EVAL ${SCRIPT} 0`;
+    const address = expect.stringMatching(/^127\.0\.0\.1:/);
     const entry = { microseconds: SCRIPT_MICROSECONDS, command, address, name: "culprit" };
     expect(await slowLogOf(client)).toEqual([entry, entry, entry]);
     const reported = { tookMs: SCRIPT_MICROSECONDS / 1000, command, address, user: null };
@@ -219,7 +220,8 @@ it("each replica logs a slow write, but only its origin has the values, counts t
 
 it("the users of a tenant cannot read the slow log, and count only their own keys", async () => {
   const { connect } = await openTestServer({ makeAccess: createTestAccess });
-  const [root, ann] = [await connect(), await connect()];
+  const root = await connect();
+  const ann = await connect();
   await root.run("SET", "other", "1", "EX", "1000");
   await root.run("ACL", "SETUSER", "root", "on", ">root-password", "allkeys", "+@all", "+@admin");
   await root.run("AUTH", "root", "root-password");

@@ -15,7 +15,9 @@ it("a replica that lost a link announces itself to Sentinel clients when it has 
   };
   const message = (index: number, name: string) =>
     `["message" "+switch-master" "${name} 0.0.0.0 0 127.0.0.1 ${cluster.redisPort(index)}"]`;
-  const [isolated, named, unnamed] = [await subscribe(0), await subscribe(1, "mine"), await subscribe(2)];
+  const isolated = await subscribe(0);
+  const named = await subscribe(1, "mine");
+  const unnamed = await subscribe(2);
   const application = await RespClient.connect(cluster.redisPort(1));
   await application.run("PSUBSCRIBE", "*");
 
@@ -31,7 +33,9 @@ it("a replica that lost a link announces itself to Sentinel clients when it has 
 it("a replica without a quorum disconnects its clients if it has named itself as the master", async () => {
   const cluster = await startCluster({ durability: "memory", redis: {} });
   const connect = (index: number) => RespClient.connect(cluster.redisPort(index));
-  const [worker, stale, direct] = [await connect(0), await connect(0), await connect(1)];
+  const worker = await connect(0);
+  const stale = await connect(0);
+  const direct = await connect(1);
   await worker.run("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "quorate");
   await stale.run("READ.MODE", "STALE");
   worker.send(["BLPOP", "jobs", "0"]);
@@ -77,7 +81,9 @@ it("a sentinel names the advertised address", async () => {
 it("sentinels follow a replaced master, and trust no member in Byzantine mode", async () => {
   const cluster = await startCluster({ replicas: 4, durability: "memory", redis: {} });
   const connect = (index: number) => RespClient.connect(cluster.redisPort(index));
-  const [worker, subscriber, client] = [await connect(0), await connect(1), await connect(1)];
+  const worker = await connect(0);
+  const subscriber = await connect(1);
+  const client = await connect(1);
   const master = (asked = client) => asked.run("SENTINEL", "GET-MASTER-ADDR-BY-NAME", "quorate");
   const address = (index: number) => `["127.0.0.1" "${cluster.redisPort(index)}"]`;
   const listed = async () =>

@@ -7,7 +7,8 @@ const FILLER = "; SET filler 1".repeat(40);
 
 async function open(line: string) {
   const { connect, refusals, replica } = await openTestServer({ solo: { config: { logEntriesMax: 10 } } });
-  const [client, writer] = [await connect(), await connect()];
+  const client = await connect();
+  const writer = await connect();
   await ask(client, line);
   const passOver = (commands: string) => replica.passOver(() => ask(writer, commands));
   return { client, passOver, refusals, writer };

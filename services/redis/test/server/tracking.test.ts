@@ -25,7 +25,8 @@ function usedBytes(): number {
 
 async function openClients(options?: TestServerOptions) {
   const { connect, replica } = await openTestServer(options);
-  const [cache, writer] = [await connect(), await connect()];
+  const cache = await connect();
+  const writer = await connect();
   await cache.run("HELLO", "3");
   /** Sends a PING, and returns the push messages that arrive before its reply. */
   const messages = async (client: RespClient = cache): Promise<readonly string[]> => {
@@ -40,7 +41,8 @@ async function openClients(options?: TestServerOptions) {
 describe("CLIENT TRACKING", () => {
   it("reports a key that begins like the prefix of another database, and BLPOP gets it", async () => {
     const { cache, connect, messages, writer } = await openClients();
-    const [key, waiter] = ["\0\x01id", await connect()];
+    const key = "\0\x01id";
+    const waiter = await connect();
     await cache.run("CLIENT", "TRACKING", "ON");
     await cache.run("LLEN", key);
     waiter.send(["BLPOP", key, "0"]);
@@ -73,10 +75,8 @@ describe("CLIENT TRACKING", () => {
   ])("tracks a transaction after CACHING YES that starts %s, and no later read", async (_, before) => {
     const { cache, messages, writer } = await openClients();
     const transaction = [["MULTI"], ["PTTL", "a"], ["GET", "a"], ["EXEC"]];
-    const [tracking, caching] = [
-      ["CLIENT", "TRACKING", "ON", "OPTIN"],
-      ["CLIENT", "CACHING", "YES"],
-    ];
+    const tracking = ["CLIENT", "TRACKING", "ON", "OPTIN"];
+    const caching = ["CLIENT", "CACHING", "YES"];
     cache.send(...before, tracking, ...before, caching, ...transaction, ["GET", "b"]);
     await messages();
     await writer.run("MSET", "a", "1", "b", "1");

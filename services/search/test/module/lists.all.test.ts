@@ -5,7 +5,9 @@ import { Chance } from "../../../redis/test/module/compare/chance.ts";
 import { Cursor, Lists } from "../../src/module/indexes/lists.ts";
 
 it("a list equals a map while its chunks are sealed, split and emptied, and leaves no record", () => {
-  const [chance, batch, model] = [new Chance(SEED), new Batch(new MemoryStore()), new Map<number, string>()];
+  const chance = new Chance(SEED);
+  const batch = new Batch(new MemoryStore());
+  const model = new Map<number, string>();
   const records = {
     get: (key: string) => batch.get(key),
     range: (range: Range) => batch.range(range),
@@ -43,7 +45,8 @@ it("a list equals a map while its chunks are sealed, split and emptied, and leav
   });
   expect(shared, "the removal of a short entry would read a long one").toEqual([]);
 
-  let [reads, found] = [0, 0];
+  let reads = 0;
+  let found = 0;
   const ids = Array.from({ length: 100_000 }, (_, at) => at);
   lists.set("short", 99_990, "");
   lists.visit("short", new Proxy(ids, { get: (all, at) => ++reads && all[at as never] }), ({ id }) => (found = id));

@@ -71,7 +71,9 @@ export function newKey(chance: Chance, kind: Kind, key: string): string[] {
 
 /** Returns a random command that changes a key, in any of the possible ways. Some of the commands fail. */
 export function randomWrite(chance: Chance, randomKey: () => string): string[] {
-  const [key, field, ms] = [randomKey(), pick(chance, NAMES), String(1 + chance.below(300))];
+  const key = randomKey();
+  const field = pick(chance, NAMES);
+  const ms = String(1 + chance.below(300));
   const whole = (): string[] => newKey(chance, pick(chance, ["hash", "json"]), key);
   const undone = "redis.call(unpack(ARGV)) redis.call('DEL', KEYS[1]) while true do end";
   return pick<() => string[]>(chance, [
@@ -193,7 +195,10 @@ function phrase(parts: readonly string[], text: string): Part {
 }
 
 function randomLeaf(chance: Chance): Part {
-  const [word, tag, other, low] = [pick(chance, WORDS), pick(chance, TAGS), pick(chance, TAGS), chance.below(20) - 5];
+  const word = pick(chance, WORDS);
+  const tag = pick(chance, TAGS);
+  const other = pick(chance, TAGS);
+  const low = chance.below(20) - 5;
   const isForm: Test = (each, field) =>
     field === "title" ? FORMS.some((forms) => forms.includes(word) && forms.includes(each)) : each === word;
   const pair = [word, pick(chance, WORDS)];
@@ -222,7 +227,8 @@ function randomLeaf(chance: Chance): Part {
 
 function randomPart(chance: Chance, depth: number): Part {
   if (depth === 0 || chance.below(3) === 0) return randomLeaf(chance);
-  const [left, right] = [randomPart(chance, depth - 1), randomPart(chance, depth - 1)];
+  const left = randomPart(chance, depth - 1);
+  const right = randomPart(chance, depth - 1);
   type Score = number | undefined;
   const [operator, combine] = pick<readonly [string, (one: Score, other: Score) => Score]>(chance, [
     [" ", (one, other) => (one === undefined || other === undefined ? undefined : one + other)],
@@ -233,7 +239,8 @@ function randomPart(chance: Chance, depth: number): Part {
   return {
     text: `(${left.text}${operator}${right.text})`,
     scorer(all) {
-      const [one, other] = [left.scorer(all), right.scorer(all)];
+      const one = left.scorer(all);
+      const other = right.scorer(all);
       return (doc) => combine(one(doc), other(doc));
     },
   };
@@ -271,7 +278,9 @@ export interface Search {
 export function randomSearch(chance: Chance, index: Kind): Search {
   const part = randomPart(chance, 3);
   const order = pick(chance, ["score", "score", "n", "distance"]);
-  const [offset, count, nearest] = [pick(chance, [0, 0, 2]), pick(chance, [3, 10_000]), 1 + chance.below(6)];
+  const offset = pick(chance, [0, 0, 2]);
+  const count = pick(chance, [3, 10_000]);
+  const nearest = 1 + chance.below(6);
   const query = order === "distance" ? `(${part.text})=>[KNN ${nearest} @v $v]` : part.text;
   const options =
     `DIALECT 2 NOCONTENT WITHSCORES LIMIT ${offset} ${count} ${order === "n" ? "SORTBY n DESC " : ""}PARAMS 2 v`.split(
@@ -292,7 +301,8 @@ export function randomSearch(chance: Chance, index: Kind): Search {
         .sort((one, other) => one - other)
         .slice(0, order === "distance" ? nearest : undefined);
       const [total, ...rows] = reply as Plain[];
-      const [page, keys] = [ranks.slice(offset, offset + count), rows.filter((_, at) => at % 2 === 0)];
+      const page = ranks.slice(offset, offset + count);
+      const keys = rows.filter((_, at) => at % 2 === 0);
       if (total !== ranks.length || new Set(keys).size !== page.length)
         return `${query}: ${total} results instead of ${ranks.length}`;
       const wrong = keys.find((key, at) => {

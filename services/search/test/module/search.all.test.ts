@@ -57,7 +57,8 @@ describe("words", () => {
 
   it("are folded as JavaScript folds them, where the table has them", () => {
     for (let point = 0x41; point < 0x2000; point++) {
-      const [text, bytes] = [String.fromCharCode(point), Buffer.from(String.fromCharCode(point)).toString("latin1")];
+      const text = String.fromCharCode(point);
+      const bytes = Buffer.from(String.fromCharCode(point)).toString("latin1");
       const small = Buffer.from(folded(bytes), "latin1").toString();
       if (small !== text && text !== "ς") expect(small).toBe(text.toLowerCase());
     }
@@ -303,7 +304,8 @@ describe("an index", () => {
   });
 
   it("is in a backup, and a new cluster continues its scan", () => {
-    const [driver, store] = [new SearchDriver({ config: { stepsPerCommit: 10_000 } }), new MemoryStore()];
+    const driver = new SearchDriver({ config: { stepsPerCommit: 10_000 } });
+    const store = new MemoryStore();
     driver.commit(many(200, (at) => `JSON.SET k${at} $ ${at}`));
     driver.do("FT.CREATE i ON JSON SCHEMA $ AS n NUMERIC");
     restoreAsNew(store, fastDigester, driver.snapshot().pieces);

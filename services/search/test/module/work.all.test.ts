@@ -34,7 +34,8 @@ function settle(driver: SearchDriver): void {
 }
 
 it.each(SEEDS)("with many indexes of large keys, each commit is small and each key can go, with seed %i", (seed) => {
-  const [chance, store] = [new Chance(seed), new CountingStore()];
+  const chance = new Chance(seed);
+  const store = new CountingStore();
   const driver = new SearchDriver({ store, config: SMALL });
   const run = (...commands: string[][]): string[] => {
     const replies = driver.commit(commands).map((reply) => (reply.kind === "error" ? reply.text : ""));
@@ -49,7 +50,8 @@ it.each(SEEDS)("with many indexes of large keys, each commit is small and each k
   for (const key of "pqr") run(["HSET", key, "a", words(600)]);
   for (const name of range(8)) run(create(name));
   for (let round = 0; round < 60; round++) {
-    const [key, ms] = [chance.pick([..."pqr"]), String(1 + chance.below(20))];
+    const key = chance.pick([..."pqr"]);
+    const ms = String(1 + chance.below(20));
     const text = words(chance.pick([3, 600, 5000]), chance.below(1000));
     const removal = chance.pick([
       ["DEL", key],
@@ -165,7 +167,8 @@ it("the steps of a sort do not depend on the algorithm of Node.js", () => {
   driver.commit(range(50).map((at) => ["HSET", `k${at}`, "n", "1"]));
   const query = (orders: number) => ["FT.AGGREGATE", "i", "*", "SORTBY", `${orders}`, ...range(orders).map(() => "@n")];
   const fitting = () => range(25).map((at) => Array.isArray(driver.read(query(16 * at))));
-  const [before, { sort }] = [fitting(), Array.prototype];
+  const before = fitting();
+  const { sort } = Array.prototype;
   Array.prototype.sort = function (this: unknown[], compare) {
     for (const item of this) for (const other of this) compare?.(item, other);
     return sort.call(this, compare);
@@ -186,8 +189,10 @@ const WITHOUT_POSITION =
   /^(WRONGTYPE|LIMIT|No such index|Index already|ERR (Path|Property|the value|the schema has no|could not|new objects|wrong number|an index can|a database can|the name of|.*may have|.*pattern|.*key))/;
 
 it.each(SEEDS)("a damaged query, path, expression or schema gets an error with its position, with seed %i", (seed) => {
-  const [chance, driver] = [new Chance(seed), new SearchDriver({ config: SMALL })];
-  const [kinds, randomKey] = [["hash", "json"] as Kind[], () => `doc:${chance.below(8)}`];
+  const chance = new Chance(seed);
+  const driver = new SearchDriver({ config: SMALL });
+  const kinds = ["hash", "json"] as Kind[];
+  const randomKey = () => `doc:${chance.below(8)}`;
   for (const kind of kinds) driver.run(...createIndex(kind));
   for (let round = 0; round < 300; round++) {
     if (round % 10 === 0) driver.run(...randomWrite(chance, randomKey));
@@ -199,7 +204,8 @@ it.each(SEEDS)("a damaged query, path, expression or schema gets an error with i
       () => createIndex(pick(chance, kinds)).with(1, `other${round % 3}`),
     ])();
     const place = chance.once(2) ? 2 : 2 + chance.below(command.length - 2);
-    const [text, at] = [command[place]!, chance.below(command[place]!.length + 1)];
+    const text = command[place]!;
+    const at = chance.below(command[place]!.length + 1);
     const damaged = command.with(place, text.slice(0, at) + chance.pick(PIECES) + text.slice(at + chance.below(3)));
     const reply = driver.run(...damaged);
     if (reply.kind === "error" && !WITHOUT_POSITION.test(reply.text))

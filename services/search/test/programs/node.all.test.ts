@@ -23,7 +23,8 @@ type MochaReport = Record<"passes" | "failures", { fullTitle: string; err: { mes
 /** Runs a test runner in `cwd`, and returns the report that it has written to the path that `argumentsFor` gets. */
 async function reportOf<Report>(cwd: string, argumentsFor: (path: string) => readonly string[]): Promise<Report> {
   const folder = temporaryDirectory("suite");
-  const [path, env] = [join(folder, "report.json"), { PATH: process.env["PATH"], TMPDIR: folder }];
+  const path = join(folder, "report.json");
+  const env = { PATH: process.env["PATH"], TMPDIR: folder };
   const command = [process.execPath, ...argumentsFor(path)];
   await once(startProcess(command, { cwd, env, stdio: ["ignore", "ignore", "inherit"] }), "exit");
   return JSON.parse(readFileSync(path, "utf8"));

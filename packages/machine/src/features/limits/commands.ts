@@ -91,7 +91,8 @@ export const limitCommands: BuiltInFamily = {
 };
 
 function boundsOf(args: Arguments): { readonly min: bigint; readonly max: bigint } {
-  let [min, max] = [INT64_MIN, INT64_MAX];
+  let min = INT64_MIN;
+  let max = INT64_MAX;
   for (let at = 0; at < args.length; at += 2) {
     const bound = args[at + 1];
     if (bound === undefined) throw syntaxError();

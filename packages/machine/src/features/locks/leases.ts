@@ -216,7 +216,10 @@ function packLease({ permits, holders, waiters, deadline }: Lease): ByteString {
 
 function unpackLease({ budget }: KernelContext, body: ByteString): Lease {
   const from = new Unpacker(body);
-  const [permits, deadline, holderCount, waiterCount] = [from.varint(), from.varint(), from.varint(), from.varint()];
+  const permits = from.varint();
+  const deadline = from.varint();
+  const holderCount = from.varint();
+  const waiterCount = from.varint();
   budget.unpack(holderCount + waiterCount);
   const holders = Array.from({ length: holderCount }, () => ({
     owner: from.sized(),

@@ -180,7 +180,8 @@ function rosterToChange(context: KernelContext): Roster {
 function changed(before: Composition, change: Change, isForced: boolean): Composition {
   const after = possible(before, change);
   if (isForced || !lowersTolerance(before, after)) return after;
-  const [was, is] = [toleranceOf(before), toleranceOf(after)];
+  const was = toleranceOf(before);
+  const is = toleranceOf(after);
   throw errors.memberLowers(was.stopped.any, was.byzantine.any, is.stopped.any, is.byzantine.any);
 }
 

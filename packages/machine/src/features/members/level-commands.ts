@@ -29,7 +29,8 @@ const LEVEL_LIMIT = 1_000_000;
 function raise(context: KernelContext, [word]: Arguments): Reply {
   const { isByzantine, levels, members } = context;
   if (isByzantine && !context.access.isApprovedBy(OPERATORS_PANEL)) throw errors.levelNeedsVote(OPERATORS_PANEL);
-  const [level, present] = [rangedInteger(word!, 1, LEVEL_LIMIT), levels.record.level];
+  const level = rangedInteger(word!, 1, LEVEL_LIMIT);
+  const present = levels.record.level;
   if (level < present) throw errors.levelLower(present);
   if (level === present) return OK;
   // A member that leaves must still apply this commit, and sign the end of its epoch.
@@ -53,7 +54,8 @@ function support({ author, budget, levels, members }: KernelContext, args: Argum
   const [word, counts = "", signature = "", observer, ...rest] = args;
   if (rest.length > 0 || !isCounts(counts)) throw syntaxError();
   const level = rangedInteger(word!, 1, LEVEL_LIMIT);
-  const [{ cluster, roster }, { record }] = [members, levels];
+  const { cluster, roster } = members;
+  const { record } = levels;
   const observers = presentObservers(roster);
   const signer =
     observer === undefined
@@ -73,7 +75,8 @@ function support({ author, budget, levels, members }: KernelContext, args: Argum
 }
 
 function get({ levels, members }: KernelContext): Reply {
-  const [{ record }, { roster }] = [levels, members];
+  const { record } = levels;
+  const { roster } = members;
   const reports = roster.members.map(
     ({ name, number }) => [bulk(utf8(name)), integer(supportOf(record, number))] as const,
   );

@@ -36,7 +36,8 @@ export const membershipOf = (context: KernelContext): Membership => ({
   seatMembers: (next, fault, stays) => seatMembers(context, next, fault, stays),
   prepareByzantineMode: () => mayEnterByzantineMode(context) && prepareDigester(context, true),
   raiseLevel(level) {
-    const [{ levels }, { epoch, members }] = [context, context.members.roster];
+    const { levels } = context;
+    const { epoch, members } = context.members.roster;
     if (level > context.level && levels.lacking(members, level).length === 0) levels.raise(level, epoch);
   },
 });

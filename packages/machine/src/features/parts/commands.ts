@@ -27,7 +27,8 @@ const partNumber = (word: ByteString): number => (/^[0-9]{1,9}$/.test(word) ? Nu
 function takePart(context: KernelContext, args: Arguments): Reply | LoggedCommand {
   const { author, budget, config, guard, user } = context;
   const [name = "", numberWord = "", countWord = "", bytes] = args;
-  const [number, count] = [partNumber(numberWord), partNumber(countWord)];
+  const number = partNumber(numberWord);
+  const count = partNumber(countWord);
   if (bytes === undefined || args.length > 4) return wrongArity(PART).declared;
   // Only replicas may write parts. The whole command names its own user, so a client could otherwise act as any other user.
   if (user !== SYSTEM) return errors.partOfUser.reply();

@@ -41,7 +41,8 @@ export const PART_ID_BYTES_MAX = 64;
  */
 export function addPart(context: KernelContext, { id, number, bytes, owner }: Part): boolean {
   const records = context.records(PARTS);
-  const [prefix, key] = [sized(id), sized(id) + u48(number)];
+  const prefix = sized(id);
+  const key = sized(id) + u48(number);
   const growth = bytes.length - (records.get(key)?.length ?? 0);
   if (records.usageOf(owner).bytes + growth > context.config.partBytesMax) return false;
   if (records.get(prefix) === undefined) {
@@ -65,7 +66,8 @@ export function takeParts(context: KernelContext, id: ByteString, count: number)
 
 /** Removes the parts of a command and their deadline. Returns the records of the parts. */
 function removeParts(context: KernelContext, id: ByteString): readonly Entry[] {
-  const [records, prefix] = [context.records(PARTS), sized(id)];
+  const records = context.records(PARTS);
+  const prefix = sized(id);
   const [head, ...parts] = records.range({ from: prefix, to: afterPrefix(prefix), limit: PARTS_MAX + 1 });
   if (head === undefined) return [];
   records.clearDeadline(partEnds.name, id, readU48(head[1], 0));

@@ -44,7 +44,8 @@ function run(context: KernelContext, [tag, ...words]: Arguments): Reply {
 }
 
 function get(context: KernelContext, [word]: Arguments): Reply {
-  const [{ user }, { isAdministrator }] = [context, context.access];
+  const { user } = context;
+  const { isAdministrator } = context.access;
   const number = rangedInteger(word!, 1, U48_MAX);
   const entry = new Receipts(context).entry(number);
   if (entry === undefined) return NULL;

@@ -17,7 +17,8 @@ import { readU48, Unpacker, u48, varint } from "../../base/packing.ts";
 import type { KernelContext } from "../../run/kernel-context.ts";
 
 const BOUNDS_KEY = "b";
-const [LINKS, HEAVY_USERS] = ["l", "h"];
+const LINKS = "l";
+const HEAVY_USERS = "h";
 const queueOf = (userId: number): ByteString => `q${u48(userId)}`;
 const linkKey = (number: number): ByteString => LINKS + u48(number);
 const entryKey = (number: number): ByteString => `e${u48(number)}`;
@@ -104,7 +105,8 @@ export class Receipts implements Chain {
     const heavy = this.#firstAfter(HEAVY_USERS);
     const number = this.#firstAfter(heavy === undefined ? LINKS : queueOf(heavy))!;
     const from = new Unpacker(records.get(linkKey(number))!, 3 * CHAIN_HASH_BYTES);
-    const [weight, userId] = [from.varint(), from.varint()];
+    const weight = from.varint();
+    const userId = from.varint();
     for (const key of [linkKey(number), entryKey(number), queueOf(userId) + u48(number)]) records.delete(key);
     this.#count(userId, -weight);
     return weight;
@@ -121,7 +123,8 @@ export class Receipts implements Chain {
 
   #count(userId: number, added: number): void {
     const records = this.#records;
-    const [key, mark] = [`u${u48(userId)}`, HEAVY_USERS + u48(userId)];
+    const key = `u${u48(userId)}`;
+    const mark = HEAVY_USERS + u48(userId);
     const before = new Unpacker(records.peek(key) ?? varint(0)).varint();
     const after = before + added;
     if (after === 0) records.delete(key);

@@ -27,7 +27,8 @@ function ownSession(context: KernelContext, id: ByteString): Session {
 /** Opens a session for the running user, and returns its name. */
 function openSession(context: KernelContext, timeoutMs: number, clientKey: ByteString): ByteString {
   const { index, start, config, user, random } = context;
-  const [owner, tenant] = [context.owners.of(user), user === SYSTEM ? 0 : tenantOf(context.meta.database)];
+  const owner = context.owners.of(user);
+  const tenant = user === SYSTEM ? 0 : tenantOf(context.meta.database);
   const { held, limit } = partOfPool(context, SESSIONS, "count", { owner, tenant }, config.sessionsPerUserMax);
   if (held >= limit) throw errors.tooManyUserSessions(limit);
   // The random part makes the name secret: it gives access to a session without a user.

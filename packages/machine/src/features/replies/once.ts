@@ -56,7 +56,8 @@ function hashOf({ budget, meta }: KernelContext, [name, ...args]: Arguments): By
  */
 function run(context: KernelContext, args: Arguments, failure?: Reply): Reply {
   const { config, start, user } = context;
-  const [id, words] = [args[0]!, commandIn(args)];
+  const id = args[0]!;
+  const words = commandIn(args);
   if (words.length === 0) throw syntaxError();
   if (id === "" || id.length > ID_BYTES_MAX) throw errors.onceId(ID_BYTES_MAX);
   const keepMs = hasDuration(args) ? rangedInteger(args[2]!, 1, KEEP_MS_MAX, errors.onceDuration) : config.onceKeepMs;

@@ -37,7 +37,9 @@ export function keepRequest(
   kept: KeptRequest,
   until: Millis,
 ): void {
-  const [key, owner, records] = [keyOf(context, user, id), context.owners.idOf(user), context.records(REQUESTS)];
+  const key = keyOf(context, user, id);
+  const owner = context.owners.idOf(user);
+  const records = context.records(REQUESTS);
   records.put(key, sized(kept.commandHash) + packReply(kept.reply), owner);
   records.setDeadline(requestEnds.name, key, until, owner);
 }

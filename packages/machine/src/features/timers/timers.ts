@@ -38,7 +38,8 @@ export function listTimers(
 
 function unpackTimer(record: ByteString): Timer {
   const from = new Unpacker(record);
-  const [at, owner] = [from.varint(), unpackOwner(from)];
+  const at = from.varint();
+  const owner = unpackOwner(from);
   const packed = from.rest();
   return { at, owner, words: { [Symbol.iterator]: () => unpackWords(packed) } };
 }
@@ -50,7 +51,8 @@ function* unpackWords(packed: ByteString): Generator<ByteString> {
 /** Sets a timer, or replaces the timer with this name. */
 export function setTimer(context: KernelContext, name: ByteString, timer: Timer): void {
   cancelTimer(context, name);
-  const [{ at, owner, words }, records] = [timer, context.records(TIMERS)];
+  const { at, owner, words } = timer;
+  const records = context.records(TIMERS);
   records.put(name, varint(at) + packOwner(owner) + Array.from(words, sized).join(""), owner.id);
   records.setDeadline(timerRuns.name, name, at, owner.id);
 }

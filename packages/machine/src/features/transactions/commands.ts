@@ -237,7 +237,10 @@ const isBranch = (arg: ByteString | undefined): boolean => word(arg) === "then" 
  * remaining arguments, because copying those for each condition would take quadratic time.
  */
 function readCondition(args: Arguments, at: number): { readonly condition: Condition; readonly words: number } {
-  const [name, key, first, second] = [word(args[at]), args[at + 1], args[at + 2], args[at + 3]];
+  const name = word(args[at]);
+  const key = args[at + 1];
+  const first = args[at + 2];
+  const second = args[at + 3];
   if (key === undefined) throw syntaxError();
   if (name === "exists" || name === "missing") return { condition: { kind: name, key }, words: 2 };
   if (name === "fence" && first !== undefined)

@@ -29,7 +29,8 @@ export function existingTenant({ tenants }: KernelContext, name: ByteString): Te
 function withQuotas(before: Tenant, args: Arguments): Tenant {
   let tenant = before;
   for (let at = 0; at < args.length; at += 2) {
-    const [quota, value] = [QUOTAS.find((each) => each === word(args[at])), args[at + 1]];
+    const quota = QUOTAS.find((each) => each === word(args[at]));
+    const value = args[at + 1];
     if (quota === undefined || value === undefined) throw syntaxError();
     tenant = { ...tenant, [quota]: rangedInteger(value, 0, U48_MAX, accessErrors.tenantQuota) };
   }

@@ -93,7 +93,8 @@ function setPanel(context: KernelContext, [name = "", ...args]: Arguments): numb
 }
 
 function grantArguments({ budget, commands, owners }: KernelContext, args: Arguments): Grant {
-  let [threshold, selector] = ["", NOTHING];
+  let threshold = "";
+  let selector = NOTHING;
   const names = new ByteSet();
   for (let at = 0; at < args.length; at++) {
     const arg = args[at]!;
@@ -106,7 +107,8 @@ function grantArguments({ budget, commands, owners }: KernelContext, args: Argum
       if (selector.commands.length > RULES_MAX) throw pollErrors.tooManyGrantRules(RULES_MAX);
       continue;
     }
-    const [option, value] = [word(arg), args[++at]];
+    const option = word(arg);
+    const value = args[++at];
     if (value === undefined) throw syntaxError();
     if (option === "threshold") threshold = thresholdArgument(value);
     else if (option === "opener") {

@@ -18,7 +18,8 @@ const mapOf = (fields: Fields): Reply => ({
 const wordsOf = (words: readonly ByteString[] = []): Reply => array(words.map(bulk));
 
 /** Patterns for the options of USER.SET that are followed by a hash, and for the rules of USER.RULES that contain one. */
-const [BEFORE_HASH, WITH_HASH] = [/^(?:hash|tokenhash|revoke)$/i, /^[#!]/];
+const BEFORE_HASH = /^(?:hash|tokenhash|revoke)$/i;
+const WITH_HASH = /^[#!]/;
 
 /**
  * Replaces the password and token hashes in a command by `(hidden)`. It matches single words and does not parse the command,

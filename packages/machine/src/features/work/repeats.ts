@@ -92,9 +92,12 @@ export function suspendRepeats(context: KernelContext, work: Work): void {
 
 /** Records a skip of background work, and returns how far the skips of that kind have spread within a day. */
 function countSkip(context: KernelContext, kind: string, tenant: number): "unit" | "tenant" | "cluster" {
-  const [records, { time }] = [context.records(SKIPPED_KINDS), context];
+  const records = context.records(SKIPPED_KINDS);
+  const { time } = context;
   const from = new Unpacker(records.peek(kind) ?? varint(0).repeat(3));
-  const [lastTenant, lastUntil, otherUntil] = [from.varint(), from.varint(), from.varint()];
+  const lastTenant = from.varint();
+  const lastUntil = from.varint();
+  const otherUntil = from.varint();
   const foreignUntil = lastTenant === tenant ? otherUntil : lastUntil;
   records.put(kind, varint(tenant) + varint(time + REPEAT_MS) + varint(foreignUntil));
   if (time < foreignUntil) return "cluster";

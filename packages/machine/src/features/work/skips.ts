@@ -101,7 +101,8 @@ function reportUnit(context: Runner, work: Work, skipped: Skip): void {
 /** Records a skip of a user's work, and suspends the user at the second one within a day. */
 function countAgainst(context: Runner, { id, name, tenant }: StoredUser, work: Work): void {
   const { index, suspensions, time } = context;
-  const [records, key] = [context.records(SKIPS), `u${u48(id)}`];
+  const records = context.records(SKIPS);
+  const key = `u${u48(id)}`;
   const before = records.peek(key);
   records.put(key, u48(time));
   if (before === undefined || time - readU48(before, 0) >= REPEAT_MS) return;
@@ -129,7 +130,8 @@ export function keepSkips(context: Runner, decided: Skips): void {
   const recorded = recordedSkips(decided);
   if (recorded.length === 0) return;
   const { index, skips, time } = context;
-  const [records, writer] = [context.records(SKIPS), new Writer(16)];
+  const records = context.records(SKIPS);
+  const writer = new Writer(16);
   context.savepoints.mark();
   for (const each of skips.filter(({ isRest, place }) => isRest || place > context.place))
     auditOf(context).noteOfCluster("WORK.SKIPPED", [printSkip(index, each)]);

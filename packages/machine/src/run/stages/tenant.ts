@@ -16,7 +16,8 @@ const LEAD_MS_MAX = 60_000;
 export const tenant: Stage<Runner> = (work, context, next) => {
   if (work.tenant === 0 || !context.isOutermost) return next(work);
   const { budget, tenants } = context;
-  const [paying, isQuery] = [tenants.at(work.tenant), work.budgetClass === "query"];
+  const paying = tenants.at(work.tenant);
+  const isQuery = work.budgetClass === "query";
   if (paying === undefined) return next(work);
   // After an idle period, log time is behind the timestamp of the command. A refusal costs nothing: otherwise clients that repeat
   // their commands would keep the tenant without steps.

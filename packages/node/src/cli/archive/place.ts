@@ -34,7 +34,8 @@ export async function catalogOf(
   context: Context,
 ): Promise<Catalog> {
   if (place.startsWith("s3://")) {
-    const [location, objects] = [locationOf(place), connect(flags, context)];
+    const location = locationOf(place);
+    const objects = connect(flags, context);
     if (isFolder(location)) return await readCatalog(s3Place(location, objects));
     const name = posix.basename(location.key);
     return await readCatalog(s3Place({ ...location, key: location.key.slice(0, -name.length) }, objects), name);

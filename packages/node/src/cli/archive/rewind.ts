@@ -88,7 +88,8 @@ export async function rewind(
 
 const BAR_WIDTH = 30;
 /** The time between two updates of the bar in a terminal, and between two lines in a log. */
-const [TERMINAL_MS, LOG_MS] = [200, 5_000];
+const TERMINAL_MS = 200;
+const LOG_MS = 5_000;
 
 class ProgressBar {
   readonly #first: number;

@@ -30,7 +30,8 @@ export function wholeNumber(min: number, max: number): (value: string) => number
   };
 }
 
-const [VALUE_MIB_MIN, VALUE_MIB_MAX] = [DEFAULT_LIMITS.valueBytesMax / 2 ** 20, VALUE_BYTES_MAX / 2 ** 20];
+const VALUE_MIB_MIN = DEFAULT_LIMITS.valueBytesMax / 2 ** 20;
+const VALUE_MIB_MAX = VALUE_BYTES_MAX / 2 ** 20;
 export const VALUE_MIB_HELP: string = `size of the largest value, up to ${VALUE_MIB_MAX}; the limits of commands grow with it (default: ${VALUE_MIB_MIN})`;
 export const valueMib: (value: string) => number = wholeNumber(VALUE_MIB_MIN, VALUE_MIB_MAX);
 

@@ -47,7 +47,8 @@ export function addS3(program: CommandUnknownOpts, context: Context): () => void
       const args = verb.processedArgs as (string | undefined)[];
       const at = verb.name() === "backup" && args[0] === "verify" && args[1] !== undefined ? 1 : 0;
       if (!args[at]!.startsWith("s3://")) return;
-      const [location, objects] = [locationOf(args[at]!), connect(verb.opts(), context)];
+      const location = locationOf(args[at]!);
+      const objects = connect(verb.opts(), context);
       // `restore` itself reads the files of an archive.
       if (verb.name() === "restore" && (isFolder(location) || verb.opts()["until"] !== undefined)) return;
       if (verb.name() === "backup" && at === 0) {

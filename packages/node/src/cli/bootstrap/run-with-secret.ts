@@ -117,7 +117,8 @@ class Watch {
   constructor(entry: EntryOptions, { clusterId: cluster }: Genesis) {
     const { config, initialMembers, join } = entry;
     const key = toHex(publicKeyOf(initialMembers.options.privateKey));
-    const [names, restores] = [[...join.members.keys()].sort(), join.restore !== undefined];
+    const names = [...join.members.keys()].sort();
+    const restores = join.restore !== undefined;
     this.report = { phase: "formed", cluster, name: config.member, key, initialMembers: names, restores };
     this.#entry = entry;
     this.#cluster = cluster;

@@ -42,7 +42,8 @@ export function ledgerBehind(urls: readonly string[], side: string, env: Context
     const remote = new Remote({ url }, environmentOf(side, env));
     return { ledger: ledgerOf(remote), signs: remote.signs, avoidedUntil: 0 };
   });
-  let [turn, turnEndsAt] = [0, 0];
+  let turn = 0;
+  let turnEndsAt = 0;
   const inTurn = async <Result>(ask: (ledger: Chain) => Promise<Result>): Promise<Result> => {
     const now = performance.now();
     if (now >= turnEndsAt) {

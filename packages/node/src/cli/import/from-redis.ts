@@ -144,7 +144,8 @@ const SWITCH_LAG_MS = 500;
 
 /** Describes the last of the states that an import had in consecutive seconds. */
 export function printProgress(history: readonly FollowProgress[]): string {
-  const [before, now] = [history[0]!, history.at(-1)!];
+  const before = history[0]!;
+  const now = history.at(-1)!;
   if (now.phase === "receiving") return `receiving the RDB file of Redis: ${mebibytes(now.bytes)}`;
   if (now.phase === "copying") return `copied ${now.copied} of ${now.total} keys`;
   const { offset, received, lagMs, isConnected } = now;
@@ -153,7 +154,8 @@ export function printProgress(history: readonly FollowProgress[]): string {
     return `offset ${offset}, caught up; to switch, block the writers of Redis and press Ctrl-C`;
   const lag = `offset ${offset}, ${mebibytes(received - offset)} and ${(lagMs / 1000).toFixed(1)} s behind`;
   if (before.phase !== "following" || history.length <= TREND_SECONDS || lagMs < before.lagMs + 1000) return lag;
-  const [sent, applied] = [received - before.received, offset - before.offset];
+  const sent = received - before.received;
+  const applied = offset - before.offset;
   const rate = (bytes: number): string => `${Math.round(bytes / 1024 / TREND_SECONDS)} KiB/s`;
   if (sent <= applied) return lag;
   return `${lag}; the cluster cannot keep up: Redis sends ${rate(sent)}, and the cluster applies ${rate(applied)}; reduce the writes`;

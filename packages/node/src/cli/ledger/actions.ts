@@ -64,7 +64,8 @@ export class LedgerActions {
     if (stateRoot !== undefined) dump.checkRoot(stateRoot);
     else if (!dump.hasRoot)
       throw new UsageError(`${path} names no root; give the stateRoot of block ${block} with --state-root`);
-    const [{ codeBytesMax, ...counts }, [importHash]] = [dump.counts, dump.links];
+    const { codeBytesMax, ...counts } = dump.counts;
+    const [importHash] = dump.links;
     const settings = {
       chainId,
       firstBlock: block,
@@ -112,7 +113,9 @@ export class LedgerActions {
         );
       const chunks = links.length - 1;
       const awaited = async (): Promise<number> => links.indexOf((await readReport())!.next ?? links[chunks]!);
-      let [next, at, sent] = [await awaited(), -1, 0];
+      let next = await awaited();
+      let at = -1;
+      let sent = 0;
       for (const chunk of dump.chunks()) {
         if (++at < next) continue;
         try {

@@ -156,7 +156,8 @@ async function createCluster(request: LocalClusterRequest): Promise<Genesis> {
     return { name: `r${index + 1}`, stake: 1, ...portsOf(index, request) };
   });
   const fault = { byzantine, crash: request.crash ?? defaultCrash(replicas, byzantine) };
-  const [members, candidates] = [all.slice(0, replicas), all.slice(replicas)];
+  const members = all.slice(0, replicas);
+  const candidates = all.slice(replicas);
   const key = request.admin === true ? makeKeyPair() : undefined;
   const operators = key && byzantine > 0 ? { keys: [toHex(key.publicKey)], threshold: 1 } : undefined;
   const users = key && [keyAdministrator("admin", key)];

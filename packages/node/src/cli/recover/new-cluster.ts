@@ -73,7 +73,8 @@ export async function writeSuccessor(member: Member, survivor: Survivor, directo
   await step(KEY_FILE, (path) => viaDraft(path, (draft) => writePrivateKey(draft, privateKey)));
   const members = [{ name: config.member, stake: 1, publicKey: publicKeyOf(privateKey) }];
   const initialMember = { ...members[0]!, secret: secretOf(privateKey), address: "", isMember: true };
-  const [{ limits }, services] = [member.genesis, await completeServices(member.genesis.services, [initialMember])];
+  const { limits } = member.genesis;
+  const services = await completeServices(member.genesis.services, [initialMember]);
   // After the first commit, the state has the users. Those of the genesis would bring back revoked secrets.
   const users = survivor.machine.awaitsFirstUsers ? member.genesis.users : undefined;
   const made = newGenesis({ members, fault: { crash: 0, byzantine: 0 }, limits, services, users }, { ...facts, hash });

@@ -185,8 +185,10 @@ export class StakeActions {
    * that signs the transactions is already a candidate with this replica's key.
    */
   async #enter(privateKey: KeyObject, address: string, send: SendReplica): Promise<void> {
-    const [report, account] = [await this.#contract.report(), this.#contract.signer.address];
-    const [key, attester] = [toHex(publicKeyOf(privateKey)), new Attester(secretOf(privateKey))];
+    const report = await this.#contract.report();
+    const account = this.#contract.signer.address;
+    const key = toHex(publicKeyOf(privateKey));
+    const attester = new Attester(secretOf(privateKey));
     if (report.candidates.some((each) => each.account === account && each.key === key)) return;
     await send([key, attester.address, address], attester.provePossession(report, account, key));
   }

@@ -67,16 +67,16 @@ export class Validators {
    * hash. If a trial run shows that the contract would refuse the call, the method throws without sending the transaction.
    */
   async send(signature: string, values: readonly AbiValue[], value = 0n): Promise<Hex> {
-    const [{ signer }, { chainId }, data] = [this, await this.report(), encodeCall(signature, values)];
+    const { signer } = this;
+    const { chainId } = await this.report();
+    const data = encodeCall(signature, values);
     const call = { from: signer.address, to: VALIDATORS, data: toHex(data), value: `0x${value.toString(16)}` };
     const number = async (method: string, ...parameters: unknown[]) =>
       BigInt(await this.#rpc<Hex>(method, ...parameters));
     // Add a reserve of gas, because after a selection or in a later second, the same call can write more.
     const gas = Math.min(2 ** 24, Number(await number("eth_estimateGas", call)) + 200_000);
-    const [nonce, price] = [
-      await number("eth_getTransactionCount", signer.address, "pending"),
-      await number("eth_gasPrice"),
-    ];
+    const nonce = await number("eth_getTransactionCount", signer.address, "pending");
+    const price = await number("eth_gasPrice");
     const fields = { chainId: BigInt(chainId), nonce, maxFeePerGas: price, maxPriorityFeePerGas: price, gas };
     const raw = signer.signTransaction({ ...fields, to: VALIDATORS, value, data });
     const receipt = await ledgerOf(this.remote).run(raw);

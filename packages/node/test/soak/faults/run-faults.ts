@@ -26,7 +26,8 @@ export async function runFaults(soak: Soak, minutes: number, recovery: () => Pro
     await recovery();
     await pause(rng.integer(CALM_MS_MAX));
     if (journal.isOver || journal.minute >= minutes) return;
-    const [fault, isPatching] = [round.shift()!, replicas.outdated.length > 0];
+    const fault = round.shift()!;
+    const isPatching = replicas.outdated.length > 0;
     await fault(soak);
     if (isPatching && fault !== continuePatch) {
       journal.count("faults during the patch");

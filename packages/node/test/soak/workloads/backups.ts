@@ -16,7 +16,8 @@ const PAUSE_SECONDS = 20;
 
 /** Runs `quorate backup` against a replica, and returns the path of the file, which replaces the previous backup. */
 export async function takeBackup({ cluster, encryptionFile, entry }: Replicas, index: number): Promise<string> {
-  const [file, key] = [join(dirname(encryptionFile), "last.backup"), join(dirname(encryptionFile), "admin.key")];
+  const file = join(dirname(encryptionFile), "last.backup");
+  const key = join(dirname(encryptionFile), "admin.key");
   rmSync(file, { force: true });
   writeFileSync(key, KEYS.admin.pem, { mode: 0o600 });
   const options = ["--url", cluster.httpUrl(index), "--user-key", key, "--encryption-file", encryptionFile];

@@ -38,7 +38,8 @@ export async function documents({ journal, replicas, rng }: Soak): Promise<Workl
 
   function change(key: string): string[] {
     if (rng.chance(0.3) && model.delete(key)) return ["DEL", key];
-    const [color, version] = [rng.pick(COLORS), ++versions];
+    const color = rng.pick(COLORS);
+    const version = ++versions;
     model.set(key, { color, version });
     return ["HSET", key, "color", color, "version", String(version)];
   }

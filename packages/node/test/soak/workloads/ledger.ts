@@ -54,7 +54,9 @@ export function ledger({ journal, replicas, rng }: Soak): Workload {
     });
 
   async function pay(): Promise<void> {
-    const [from, to, value] = [rng.pick(wallets), rng.pick(wallets).address, rng.integer(1e6)];
+    const from = rng.pick(wallets);
+    const to = rng.pick(wallets).address;
+    const value = rng.integer(1e6);
     const { hash, raw } = from.sign({ to, value, gas: GAS, price: 1 });
     const { status, transactionHash } = await request((viem) =>
       viem.sendRawTransactionSync({ serializedTransaction: raw }),

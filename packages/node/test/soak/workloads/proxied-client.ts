@@ -59,9 +59,11 @@ export class ProxiedClient {
   }
 
   async #attempt(name: string, send: () => Promise<unknown>) {
-    const [journal, start] = [this.#journal, this.#journal.minute];
+    const journal = this.#journal;
+    const start = this.#journal.minute;
     const translate = ({ message }: Error): never => {
-      const [waited, outage] = [60 * (journal.minute - start), this.#outageSeconds(start)];
+      const waited = 60 * (journal.minute - start);
+      const outage = this.#outageSeconds(start);
       if (!GIVEN_UP.test(message) || waited < WAIT_SECONDS_MIN || outage < OUTAGE_SECONDS_MIN)
         journal.problem(
           `${PROXY}: error after ${waited.toFixed()} s, with an outage of ${outage.toFixed()} s: ${message}`,

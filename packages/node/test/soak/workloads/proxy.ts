@@ -63,7 +63,8 @@ function transactions(prefix: string): Task {
   const connections: Written[][] = [[]];
   return {
     async step(client) {
-      const [key, writes] = [`${prefix}:${connections.length - 1}`, connections.at(-1)!];
+      const key = `${prefix}:${connections.length - 1}`;
+      const writes = connections.at(-1)!;
       const [, , , reply] = await Promise.all([
         client.send("MULTI"),
         client.send("RPUSH", key, writes.length),
@@ -81,7 +82,8 @@ function transactions(prefix: string): Task {
     async check(read) {
       for (const [at, writes] of connections.entries()) {
         const key = `${prefix}:${at}`;
-        const [list, [length]] = [await read("LRANGE", key, "0", "-1"), await read("GET", `${key}:length`)];
+        const list = await read("LRANGE", key, "0", "-1");
+        const [length] = await read("GET", `${key}:length`);
         checkElements(key, writes, list);
         checkSums(key, writes, list.length);
         deepStrictEqual({ key, length }, { key, length: list.length });
@@ -91,7 +93,8 @@ function transactions(prefix: string): Task {
 }
 
 function queue(key: string): readonly Task[] {
-  const [writes, popped]: [Written[], number[]] = [[], []];
+  const writes: Written[] = [];
+  const popped: number[] = [];
   let unknownPops = 0;
   const producer: Task = { step: async (client) => record(writes, await client.send("LPUSH", key, writes.length)) };
   const worker: Task = {
@@ -138,7 +141,8 @@ export async function proxy(soak: Soak): Promise<Workload> {
 
   /** The proxy must have the version of the replicas. In Byzantine mode it learns no members, so it must also name them. */
   const neededSetup = (): string => [replicas.entry, replicas.mode === "byzantine" ? replicas.members : []].join();
-  let [setup, current] = [neededSetup(), await start()];
+  let setup = neededSetup();
+  let current = await start();
 
   async function runTask({ meanPauseMs = MEAN_PAUSE_MS, step }: Task): Promise<void> {
     const client = new ProxiedClient(journal);

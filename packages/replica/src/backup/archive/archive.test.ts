@@ -13,7 +13,9 @@ import { readChain } from "./reader.ts";
 import { CommitRecorder } from "./recorder.ts";
 import { ArchiveWriter } from "./writer.ts";
 
-const [MINUTE, HOUR, MIB] = [60_000, 3_600_000, 2 ** 20];
+const MINUTE = 60_000;
+const HOUR = 3_600_000;
+const MIB = 2 ** 20;
 const NOON = Date.parse("2027-01-31T12:00:00Z");
 const backupAt = (hour: number): string => `quorate-2027-01-31T${hour}-00-00Z.backup`;
 
@@ -38,7 +40,8 @@ interface Start {
 async function start(place: BackupPlace, { byzantine = 0, index = 10, newest, skewMs = 0, time = NOON }: Start = {}) {
   const machine = { index, level: 1, time, counterDecidedAt: 0, digest: "aa", membership: { fault: { byzantine } } };
   const clock = vi.spyOn(Date, "now").mockImplementation(() => time + skewMs);
-  const [recorder, stop] = [new CommitRecorder(1), new AbortController()];
+  const recorder = new CommitRecorder(1);
+  const stop = new AbortController();
   recorder.attach({ genesis: "{}", modules: [], keys: () => undefined, digest: () => machine.digest });
   recorder.opened(machine as Machine, false);
   const replica = { genesis: { clusterId: "c" }, ready: () => ({ ready: true }), unixTime: () => time };
@@ -154,7 +157,8 @@ it.each([0, 1])(
 );
 
 it("the archive continues after repeated commits, but not if the cluster starts again from an earlier state", async () => {
-  const [place, newest] = [newPlace(), backupAt(12)];
+  const place = newPlace();
+  const newest = backupAt(12);
   const first = await start(place);
   first.backUp(newest);
   first.commitAt(NOON + 1, NOON + 2, NOON + 3);
@@ -226,7 +230,8 @@ it.each([0, 100 * MIB])("the archive leaves 512 MiB free beside a next backup of
 });
 
 it("the archive needs a new backup when its folder has 50,000 files, and continues without a gap", async () => {
-  const [real, newest] = [newPlace(), backupAt(12)];
+  const real = newPlace();
+  const newest = backupAt(12);
   const folder = archiveNameOf(newest);
   const names = Array.from({ length: 49_999 }, (_, number) => printFileName({ number, index: number, time: NOON }));
   const { basis } = (await start(real)).recorder;

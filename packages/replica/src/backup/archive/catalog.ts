@@ -96,7 +96,8 @@ export async function listFiles(place: BackupPlace, folder: string): Promise<rea
 export async function readCatalog(root: BackupPlace, only?: string): Promise<Catalog> {
   const where = root.locate(only);
   const listed = only === undefined ? await replicaFolders(root) : [{ place: root, entries: await root.list() }];
-  const [chains, bare] = [[] as Chain[], [] as ListedBackup[]];
+  const chains = [] as Chain[];
+  const bare = [] as ListedBackup[];
   for (const { entries, place } of listed) {
     const isUsed = (name: string): boolean => isScheduledName(name) && (only === undefined || name === only);
     const backups = new Map(entries.filter(({ name }) => isUsed(name)).map((entry) => [entry.name, entry]));
@@ -228,7 +229,8 @@ export function planRestore(catalog: Catalog, wanted: Until | undefined): Plan {
   const { bare, chains, ranges, where } = catalog;
   if (wanted?.kind === "time") checkOccursOnce(chains, wanted.time);
   const ends = chains.map(({ files }) => files.at(-1)!).sort((left, right) => left.index - right.index);
-  const [newest, newestBare] = [ends.at(-1), bare.at(-1)];
+  const newest = ends.at(-1);
+  const newestBare = bare.at(-1);
   if (wanted === undefined && newestBare !== undefined && newestBare.time >= (newest?.time ?? 0))
     return { place: newestBare.place, backup: newestBare.entry, files: [], until: undefined, others: [] };
   const until = wanted ?? { kind: "commit", index: newest!.index };
@@ -249,7 +251,8 @@ export function planRestore(catalog: Catalog, wanted: Until | undefined): Plan {
   const earlier = ranges
     .filter(({ to }) => compare(to, until) < 0)
     .sort((left, right) => left.to.index - right.to.index);
-  const [last, next] = [earlier.at(-1), ranges.find(({ from }) => compare(from, until) > 0)];
+  const last = earlier.at(-1);
+  const next = ranges.find(({ from }) => compare(from, until) > 0);
   const advice = [
     ...(last === undefined ? [] : [adviceFor(last.to)]),
     ...(next === undefined ? [] : [`The next time that can be restored is ${printMoment(next.from)}`]),

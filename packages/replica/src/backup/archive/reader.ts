@@ -38,7 +38,8 @@ export async function* readChain(
       read.catch(() => undefined);
       reads.push(read);
     }
-    const [listed, file] = [files[at]!, await reads.shift()!];
+    const listed = files[at]!;
+    const file = await reads.shift()!;
     const { body, head } = file;
     const path = place.below(listed.folder).locate(listed.entry.name);
     if (before !== undefined && head.cluster !== before.head.cluster)

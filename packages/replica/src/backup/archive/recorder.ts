@@ -132,7 +132,8 @@ export class CommitRecorder {
     });
     this.#moveTo(machine);
     this.#unixTime = unixTime;
-    const [weight, appliedAt] = [bytes.length + COMMIT_WEIGHT, performance.now()];
+    const weight = bytes.length + COMMIT_WEIGHT;
+    const appliedAt = performance.now();
     this.#emit({ kind: "commit", index, time: unixTime, bytes, weight, hasDigest, hasSkips, appliedAt });
   }
 

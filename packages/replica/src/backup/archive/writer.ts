@@ -248,7 +248,9 @@ export class ArchiveWriter {
 
   /** Makes a file of the waiting commits. `digest` is that of the state after the last one. */
   #endFile(digest?: Digest): void {
-    const [end, commits, weight] = [this.#end, this.#commits, this.#commitsWeight];
+    const end = this.#end;
+    const commits = this.#commits;
+    const weight = this.#commitsWeight;
     if (end === undefined || commits.length === 0) return;
     this.#commits = [];
     this.#commitsWeight = 0;

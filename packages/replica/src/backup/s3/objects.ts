@@ -44,7 +44,8 @@ export class S3Objects {
 
   async #list(prefix: S3Location, options: Readonly<Record<string, string>>): Promise<S3Listing> {
     const { bucket } = prefix;
-    const [files, folders] = [[] as S3Object[], new Set<string>()];
+    const files = [] as S3Object[];
+    const folders = new Set<string>();
     let next = {};
     for (let page = 0; page < PAGES_MAX; page++) {
       const query = { "list-type": "2", prefix: prefix.key, ...options, ...next };

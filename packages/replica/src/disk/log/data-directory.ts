@@ -211,7 +211,8 @@ async function open(
   if (cipher !== undefined) meta = await useFirstKey(files, options, meta, cipher);
   const identity = { genesisHash, clusterId, incarnation: meta.incarnation, cipher };
   const logDirectory = logOf(meta);
-  const [stateName, asideName] = [`state-${meta.incarnation}`, `corrupt-state-${meta.incarnation}`];
+  const stateName = `state-${meta.incarnation}`;
+  const asideName = `corrupt-state-${meta.incarnation}`;
   const statePath = join(directory, stateName);
   if (start.kind === "restart" && !start.isSameBoot) options.onReboot?.(statePath);
   if (options.isStateCorrupt === true) await setAside(files, directory, stateName, asideName);

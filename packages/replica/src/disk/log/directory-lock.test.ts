@@ -27,7 +27,8 @@ it.each(PLATFORMS)(
 
 it.each(PLATFORMS)("only one of several contenders takes over a stale lock on %s", async (platform) => {
   const directory = temporaryDirectory("lock");
-  const [lock, kept] = [join(directory, "lock"), join(directory, "kept")];
+  const lock = join(directory, "lock");
+  const kept = join(directory, "kept");
   usePlatform(platform);
   const lockAfter = async (turns: number): Promise<() => Promise<void>> => {
     for (let turn = 0; turn < turns; turn++) await nextTurn();
@@ -49,7 +50,8 @@ it.each(PLATFORMS)("only one of several contenders takes over a stale lock on %s
 
 it("a contender does not remove a lock that another one takes just after the old owner has left", async () => {
   const directory = temporaryDirectory("lock");
-  const [lock, hidden] = [join(directory, "lock"), join(directory, "hidden")];
+  const lock = join(directory, "lock");
+  const hidden = join(directory, "hidden");
   onTestFinished(await lockDirectory(directory));
   const { connect } = Socket.prototype;
   let probes = 0;

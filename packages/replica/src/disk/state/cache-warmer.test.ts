@@ -39,7 +39,8 @@ it("reads neither a small file, nor one that would fill the memory", async () =>
 
 it("reads for a twentieth of the time at most if the cache stays cold", async () => {
   const { checkAfter, system } = warmerOf(FILE_BYTES);
-  const [first, second] = [checkAfter(1000), checkAfter(1000)];
+  const first = checkAfter(1000);
+  const second = checkAfter(1000);
   system.now = 100;
   expect([await first, await second]).toEqual([FILE_BYTES, 0]);
   system.now = 2099;

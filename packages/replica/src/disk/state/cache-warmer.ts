@@ -66,7 +66,8 @@ export class CacheWarmer {
   }
 
   async #check(memoryShare: number): Promise<number> {
-    const [before, beganAt] = [this.#faults, this.#probe.now()];
+    const before = this.#faults;
+    const beganAt = this.#probe.now();
     this.#faults = this.#probe.faults();
     if (this.#faults - before < FAULTS_MIN || beganAt < this.#nextAt) return 0;
     this.#nextAt = Number.POSITIVE_INFINITY;

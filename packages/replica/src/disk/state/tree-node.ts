@@ -49,7 +49,8 @@ export class TreeNode {
 
   /** Returns the index of the first entry whose key is at least `key`, or `count` if there is none. */
   search(key: ByteString, from = 0): number {
-    let [low, high] = [from, this.count];
+    let low = from;
+    let high = this.count;
     while (low < high) {
       const middle = (low + high) >>> 1;
       if (this.#compare(middle, key) < 0) low = middle + 1;

@@ -93,7 +93,8 @@ class TreeUpdate {
       (shares[node.childFor(write[0])] ??= []).push(write);
       if (this.#isPauseDue(1)) yield;
     }
-    const [own, below] = [this.#builder(node.height), this.#builder(node.height - 1)];
+    const own = this.#builder(node.height);
+    const below = this.#builder(node.height - 1);
     let kept = 0;
     for (let entry = 0; entry < node.count; entry++) {
       if (shares[entry] === undefined && below.size === 0) continue;

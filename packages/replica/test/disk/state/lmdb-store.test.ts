@@ -165,7 +165,8 @@ describe("LmdbStore", () => {
               break;
             }
             case "snapshot": {
-              const [mine, its] = [store.snapshot(), copyOf(model)];
+              const mine = store.snapshot();
+              const its = copyOf(model);
               store.release(model.index);
               released = Math.max(released, model.index);
               const index = model.index + 1;

@@ -9,8 +9,11 @@ import type { MachineClient, Step } from "../machine-client.ts";
 import { errorCode, listOf, nested, replyValue, type Words, wordsOf } from "../words.ts";
 
 const STREAM = "quorate:feed:copied";
-const [LEFT, RIGHT, ONCE] = ["fed:left", "fed:right", "fed:once"];
-const [LARGE, SMALL] = ["fed:large", "fed:small"];
+const LEFT = "fed:left";
+const RIGHT = "fed:right";
+const ONCE = "fed:once";
+const LARGE = "fed:large";
+const SMALL = "fed:small";
 /**
  * The size of a value that is too large for a feed to record together with its change. The feed then writes a `DEFER` entry, and
  * records the value later. This size is too large only for the sixteenth feed of a database, which has the smallest size limits,
@@ -71,7 +74,8 @@ export function feeds(context: ExerciseContext): Exercise {
   const seen: Entry[] = [];
 
   function commandOf({ rng }: MachineClient): Words {
-    const [value, field] = [`v${rng.integer(4)}`, `f${rng.integer(3)}`];
+    const value = `v${rng.integer(4)}`;
+    const field = `f${rng.integer(3)}`;
     if (exists && rng.chance(0.05)) {
       const writes = [LARGE, SMALL].flatMap((key) => nested("SET", key, value));
       return ["TXN", "THEN", ...nested("SETRANGE", LARGE, LARGE_BYTES, "x"), ...writes];

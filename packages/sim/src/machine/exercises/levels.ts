@@ -76,7 +76,8 @@ export function levels(context: ExerciseContext): Exercise {
   return {
     counts,
     *run(client) {
-      const [least, wasNew] = [highest, counts["replies of the new level"] > 0];
+      const least = highest;
+      const wasNew = counts["replies of the new level"] > 0;
       const isAdding = client.rng.chance(0.8);
       const result = yield* client.command([isAdding ? "tally.add" : "tally.get", context.unique()], {
         expects: ["ERR"],

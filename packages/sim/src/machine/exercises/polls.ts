@@ -162,7 +162,8 @@ export function polls(context: ExerciseContext): Exercise {
       const { state, result = null, index } = recount(terms, opened, byId.get(String(id)) ?? [], log);
       count(`votes ${state}`);
       const differs = (what: string, found: unknown, expected: unknown): void => {
-        const [left, right] = [JSON.stringify(found), JSON.stringify(expected)];
+        const left = JSON.stringify(found);
+        const right = JSON.stringify(expected);
         if (left !== right) fail(`vote ${id} ${what} ${left} instead of ${right}`);
       };
       differs("has the result", listOf(query("VOTE.RESULT", id)), [state, result]);

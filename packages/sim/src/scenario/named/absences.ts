@@ -54,7 +54,8 @@ const silentMember: Scenario = {
     ),
 };
 
-const [RETURN_AT, END_AT] = [2_000, 3_000];
+const RETURN_AT = 2_000;
+const END_AT = 3_000;
 /** The members of the clients that write without a pause. */
 const WRITERS = [0, 0, 0, 0];
 /** The number of waiting commits above which a member that is not returning applies all of them at once. */

@@ -496,7 +496,8 @@ function falseSource(parts: Pick<Scenario, "name" | "about">, sendsOldState: boo
       run.after(300, () => send(run, 0, ASK_FOR_STATE));
       run.after(37_000, () => run.after(4_000, keepWriting(run, [0])));
       run.after(40_000, () => {
-        const [since, before] = [run.now, replica.index];
+        const since = run.now;
+        const before = replica.index;
         run.note("old state", old?.claim.last ?? 0);
         run.note("commits lost", 0);
         every(run, 2, () => {

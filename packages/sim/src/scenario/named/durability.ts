@@ -109,7 +109,9 @@ const lostDisksInTurn: Scenario = defineScenario({
   workload: { ...DEFAULT_WORKLOAD, clients: 5, thinkMs: 30 },
   faults: Array.from({ length: 24 }, (_, nth) => nth).flatMap((nth): TimedFault[] => {
     const at = 200 + nth * 500;
-    const [away, lost, dead] = [nth % 3, (nth + 1) % 3, (nth + 2) % 3] as const;
+    const away = nth % 3;
+    const lost = (nth + 1) % 3;
+    const dead = (nth + 2) % 3;
     return [
       { at, fault: { verb: "hold", from: [away] } },
       { at: at + 7 * (nth % 11), fault: { verb: "wipe", member: lost, restartMs: 1 + 3 * (nth % 7) } },

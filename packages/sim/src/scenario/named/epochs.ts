@@ -16,7 +16,11 @@ import { defineScenario, equalStakes, type Scenario, type Violation } from "../s
 import { expectEvents, expectNote, expectThat, keepWriting, noteWrite, when } from "./expect.ts";
 
 const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
-const [A, B, C, D, E] = [0, 1, 2, 3, 4];
+const A = 0;
+const B = 1;
+const C = 2;
+const D = 3;
+const E = 4;
 const FIVE = { stakes: equalStakes(5), fault: { crash: 2, byzantine: 0 } };
 const BYZANTINE = { stakes: equalStakes(4), fault: { crash: 0, byzantine: 1 } };
 /** A command that starts a new epoch and changes nothing else, because it sets the address that the member already has. */
@@ -108,7 +112,8 @@ const staleLearner = defineScenario({
   chaosMs: [12_000, 12_000],
   script(run) {
     const { network, replicas } = run.world;
-    const [member, learner] = [replicas[B]!, replicas[D]!];
+    const member = replicas[B]!;
+    const learner = replicas[D]!;
     for (let nth = 0; nth < 100; nth++) run.after(600 + 30 * nth, () => run.submit(B, ["SET", "load", nth]));
     run.after(3_700, () => network.block(A, D, false));
     run.after(4_300, () => network.block(B, D, false));
@@ -140,7 +145,8 @@ const learnerWithoutFlush = defineScenario({
   chaosMs: [5_000, 5_000],
   script(run) {
     const { network, replicas } = run.world;
-    const [member, learner] = [replicas[B]!, replicas[D]!];
+    const member = replicas[B]!;
+    const learner = replicas[D]!;
     for (let nth = 0; nth < 150; nth++) run.after(30 * nth, () => run.submit(B, ["SET", "load", nth]));
     network.tamper = (frame) => (frame[0] === READY && run.now < 3_500 ? undefined : frame);
     when(

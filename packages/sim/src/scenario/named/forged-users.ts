@@ -15,7 +15,9 @@ import { expectNote, expectThat } from "./expect.ts";
 
 const FORGER = 3;
 const HONEST = [0, 1, 2];
-const [ADMIN_KEY, APP_KEY, FORGER_KEY] = [toyKey(200, 0), toyKey(201, 0), toyKey(FORGER, 0)];
+const ADMIN_KEY = toyKey(200, 0);
+const APP_KEY = toyKey(201, 0);
+const FORGER_KEY = toyKey(FORGER, 0);
 const WRITES = ["+@read", "+@write", "-@dangerous"];
 const USERS = [
   ["admin", "KEY", toHex(ADMIN_KEY), "+@all"],

@@ -9,7 +9,9 @@ import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectNote, expectThat } from "./expect.ts";
 
-const [QUIET, HONEST, BYZANTINE] = [0, 2, 3];
+const QUIET = 0;
+const HONEST = 2;
+const BYZANTINE = 3;
 const SHARE_BYTES_PER_SECOND = 100_000;
 const BURST_BYTES = 20_000;
 const PAYLOAD_BYTES_MAX = 10_000;

@@ -46,7 +46,8 @@ function sendCommands(run: ScenarioRun): void {
       run.submit(number, ["MEMBER.DIRECTORY", directory, signed(TOKEN, ["directory", before, directory])]);
   };
   const crash = (): void => {
-    const [member, action] = [rng.integer(world.replicas.length), 1 + rng.integer(60)];
+    const member = rng.integer(world.replicas.length);
+    const action = 1 + rng.integer(60);
     nemesis.apply({ verb: "crash-at", member, action, restartMs: rng.pick([10, 400, 900]) });
   };
 

@@ -7,7 +7,9 @@ import { onLine } from "../../world/delays.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectNote, noteWrite } from "./expect.ts";
 
-const [RETURN_AT, WRITE_AT, END_AT] = [4000, 5000, 13_000];
+const RETURN_AT = 4000;
+const WRITE_AT = 5000;
+const END_AT = 13_000;
 const RETURNING = [3, 4];
 
 /**

@@ -144,7 +144,8 @@ const allClocksWrong: Scenario = defineScenario({
   chaosMs: [14_000, 14_000],
   script: (run) => {
     run.note("longest pause", 0);
-    let [operations, since] = [0, run.now];
+    let operations = 0;
+    let since = run.now;
     const look = (): void => {
       if (run.operations > operations) [operations, since] = [run.operations, run.now];
       run.note("longest pause", Math.max(run.notes.get("longest pause")!, run.now - since));

@@ -51,7 +51,8 @@ function loneSource(
       for (let key = 0; key < 20; key++) run.submit(HONEST[0]!, ["SET", `key${key}`, "v".repeat(1000)]);
       run.after(BACK_MS - 500, keepWriting(run, [HONEST[0]!]));
       run.after(BACK_MS, () => {
-        const [since, { highest }] = [run.now, run.recorder];
+        const since = run.now;
+        const { highest } = run.recorder;
         attack(run);
         victim.start();
         when(
@@ -174,7 +175,8 @@ const secondSignerStalls = loneSource(
  */
 function holdPages(run: ScenarioRun, hold: (page: Uint8Array) => void): void {
   const passed = HONEST[1]!;
-  const [key, keys] = [toyKey(passed, 0), toyKeys([toyKey(passed, 0)])];
+  const key = toyKey(passed, 0);
+  const keys = toyKeys([toyKey(passed, 0)]);
   for (let nth = 0; nth < 200; nth++) run.submit(HONEST[0]!, ["SET", `more${nth}`, "v".repeat(1000)]);
   run.world.network.tamper = (bytes, from) => {
     if (from === FAULTY && bytes[0] === PAGE) {

@@ -34,7 +34,8 @@ const expectEvent = ({ recorder }: ScenarioRun, event: string, least: number, mo
  * The replica numbers of two observers in a cluster of three members. `FEEDER` gets its commits from the members, and passes them
  * on to `FED`.
  */
-const [FEEDER, FED] = [3, 4];
+const FEEDER = 3;
+const FED = 4;
 const TWO_TIERS = [change(0, "observe"), change(0, "feed")];
 const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
 
@@ -73,7 +74,8 @@ const forgedCommit = defineScenario({
   faults: TWO_TIERS,
   chaosMs: [8_000, 8_000],
   script(run) {
-    const [feeder, fed] = [4, 5];
+    const feeder = 4;
+    const fed = 5;
     run.world.network.tamper = (bytes, from) => {
       const frame = from === feeder && isSupervisorFrame(bytes) ? decodeFrame(bytes) : undefined;
       if (frame?.kind !== PIECE) return bytes;

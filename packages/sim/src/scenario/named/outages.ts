@@ -12,7 +12,10 @@ import type { Gate } from "../../world/network.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectEvents, expectNote, expectThat, keepWriting, when } from "./expect.ts";
 
-const [A, B, C, D] = [0, 1, 2, 3];
+const A = 0;
+const B = 1;
+const C = 2;
+const D = 3;
 const PROGRESS_MS: Millis = 10_000;
 const WRITES_MS: Millis = 2_500;
 const BYZANTINE: Partial<Scenario> = { stakes: equalStakes(4), fault: { crash: 0, byzantine: 1 } };

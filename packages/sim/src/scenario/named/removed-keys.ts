@@ -20,7 +20,11 @@ import { toyKey } from "../../world/toy-crypto.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectThat, when } from "./expect.ts";
 
-const [THIEF, B, C, D, E] = [0, 1, 2, 3, 4];
+const THIEF = 0;
+const B = 1;
+const C = 2;
+const D = 3;
+const E = 4;
 const REMOVAL: TimedFault = { at: 100, fault: { verb: "change", change: "remove", member: THIEF } };
 
 /**

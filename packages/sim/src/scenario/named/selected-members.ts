@@ -8,7 +8,10 @@ import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
 import { expectNote, expectThat } from "./expect.ts";
 
-const [A, B, C, D] = [0, 1, 2, 3];
+const A = 0;
+const B = 1;
+const C = 2;
+const D = 3;
 
 const selection: Module = {
   name: "selection",

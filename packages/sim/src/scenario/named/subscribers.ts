@@ -175,7 +175,8 @@ function startSubscribers(run: ScenarioRun, { quietAt = NEVER, hasServer = () =>
     const reply = newest && query(newest, ["PUBSUB", "NUMSUB", ...CHANNELS]);
     if (reply === undefined) return;
     for (const [at, channel] of CHANNELS.entries()) {
-      let [least, most] = [0, 0];
+      let least = 0;
+      let most = 0;
       for (const { failedAt, subscriptions, troubleAt } of servers) {
         if (now > Math.max(failedAt, outageAt) + FAILED_MS_MAX) continue;
         const isCurrent = Math.min(now, failedAt) > troubleAt + REPAIR_MS;

@@ -17,7 +17,9 @@ import {
 } from "./expect.ts";
 
 const NO_CLIENTS = { ...DEFAULT_WORKLOAD, clients: 0 };
-const [A, B, C] = [0, 1, 2];
+const A = 0;
+const B = 1;
+const C = 2;
 
 /** Restarts a replica gracefully, so that its log keeps all records. */
 function restart(run: ScenarioRun, member: AuthorIndex): void {

@@ -90,7 +90,8 @@ const deadline = defineScenario({
     // The rounds continue for a second after the commands of two writers.
     for (const member of [0, 1]) run.after(1000, () => run.submit(member, ["SET", `key${member}`, 1, "PX", 300]));
     run.after(1300, () => {
-      const [since, { nextDeadline }] = [run.now, machine];
+      const since = run.now;
+      const { nextDeadline } = machine;
       const isPassed = (): boolean => machine.time >= nextDeadline! || !run.open;
       when(run, isPassed, () => run.note("late", run.now - since));
     });

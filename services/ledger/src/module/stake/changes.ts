@@ -10,7 +10,8 @@ export type Change =
   | { readonly kind: "candidate"; readonly account: Address }
   | { readonly kind: "allowed"; readonly account: Address; readonly list: number };
 
-const [FROM, TO] = ["Sd", "Se"];
+const FROM = "Sd";
+const TO = "Se";
 const [PARAMETERS_CHANGED, CANDIDATE_CHANGED, ALLOWED] = [
   `ParametersChanged(${PARAMETERS_TYPE})`,
   "CandidateChanged(address)",

@@ -30,7 +30,9 @@ export type Duty = { readonly domain: Domain } & (
 );
 
 export function dutyOf(ledger: Ledger, replica: MemberNumber): Duty | undefined {
-  const [stage, next, domain] = [STAGE.find(ledger), NEXT_TERM.find(ledger), domainOf(ledger)];
+  const stage = STAGE.find(ledger);
+  const next = NEXT_TERM.find(ledger);
+  const domain = domainOf(ledger);
   if (next?.block !== undefined) {
     const { number: term, seats } = TERM.get(ledger);
     if (next.signatures[seats.findIndex((seat) => seat.replica === replica)] === "0x")

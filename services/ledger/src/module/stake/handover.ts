@@ -71,7 +71,8 @@ export function keepAnnouncement(ledger: Ledger): void {
 
 /** Runs `ETH.ATTEST`: verifies and stores a member's attestation of the block that names the next committee. */
 export function attest(ledger: Ledger, [replica, signature]: Arguments): Reply {
-  const [term, next] = [TERM.get(ledger), NEXT_TERM.find(ledger)];
+  const term = TERM.get(ledger);
+  const next = NEXT_TERM.find(ledger);
   const number = rangedInteger(replica!, 0, Number.MAX_SAFE_INTEGER);
   const at = term.seats.findIndex((seat) => seat.replica === number);
   if (next?.block === undefined || next.signatures[at] !== "0x") throw errors.notAsked();
@@ -96,7 +97,8 @@ export function handOver(ledger: Ledger, next: NextTerm): boolean {
   const certificate = { committee, number: block.number, blockHash: block.hash, signatures };
   handoverOf(committee.term).set(ledger, { certificate, header: block.header, next: committeeOf(term) });
   NEXT_TERM.set(ledger, undefined);
-  const [candidates, replicas] = [CANDIDATES.get(ledger), replicasOf(ledger)];
+  const candidates = CANDIDATES.get(ledger);
+  const replicas = replicasOf(ledger);
   const members = term.seats.map(({ address, key, replica, stake }): EpochMember => {
     const { directory, name } = replicas.find(({ number }) => number === replica)!;
     return {

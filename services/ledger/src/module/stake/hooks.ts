@@ -35,7 +35,8 @@ export function begin(ledger: Ledger, settings: StakeSettings): void {
   copy(ledger, takeChanges(ledger));
   placeCandidates(ledger);
   const contract = new Contract(ledger);
-  const [candidates, weights] = [CANDIDATES.get(ledger), contract.weights()];
+  const candidates = CANDIDATES.get(ledger);
+  const weights = contract.weights();
   const seats = ledger.context.membership.roster.members.map(({ number: replica, publicKey, stake }) => {
     const { account, address = "" } = candidates.find((candidate) => candidate.replica === replica) ?? {};
     const weight = `${(account && weights.get(account)) ?? 0}`;
@@ -116,7 +117,8 @@ function advance(ledger: Ledger): void {
  */
 function raiseLevel(ledger: Ledger): void {
   const { index, membership } = ledger.context;
-  const [{ level }, { start }] = [PARAMETERS.get(ledger), membership.roster];
+  const { level } = PARAMETERS.get(ledger);
+  const { start } = membership.roster;
   const isCalm = start !== index && STAGE.get(ledger).kind !== "confirming" && NEXT_TERM.find(ledger) === undefined;
   if (isCalm) membership.raiseLevel(level);
 }

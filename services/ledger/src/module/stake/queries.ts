@@ -133,7 +133,8 @@ export function withStake(ledger: Ledger): Ledger {
 }
 
 export function termReport(ledger: Ledger): TermReport {
-  const [term, stage] = [TERM.get(ledger), STAGE.get(ledger)];
+  const term = TERM.get(ledger);
+  const stage = STAGE.get(ledger);
   return {
     ...domainOf(ledger),
     committee: committeeOf(term),
@@ -148,7 +149,8 @@ export function termReport(ledger: Ledger): TermReport {
 
 function alertsOf(ledger: Ledger, { obstacle }: Stage): readonly StakeAlert[] {
   const { members } = ledger.context.membership.roster;
-  const [total, slashed] = [members.reduce((sum, { stake }) => sum + stake, 0), slashedSeats(ledger)];
+  const total = members.reduce((sum, { stake }) => sum + stake, 0);
+  const slashed = slashedSeats(ledger);
   return members.flatMap(({ name, number, stake }) => {
     const kinds: StakeAlert["kind"][] = [];
     if (3 * stake >= total) kinds.push(3 * stake > 2 * total ? "can-certify" : "can-stop");
@@ -177,12 +179,15 @@ export function stakeReport(ledger: Ledger, accounts: Accounts): StakeReport {
 }
 
 function candidateReports(ledger: Ledger, contract: Contract): readonly CandidateReport[] {
-  const [{ seats }, { lastRollCall }, replicas] = [TERM.get(ledger), STAGE.get(ledger), replicasOf(ledger)];
+  const { seats } = TERM.get(ledger);
+  const { lastRollCall } = STAGE.get(ledger);
+  const replicas = replicasOf(ledger);
   const seated = seats.reduce((sum, { weight }) => sum + Number(weight), 0);
   const entries = CANDIDATES.get(ledger).map(({ replica, ...candidate }) => {
     const { bonded, commission, weight } = contract.candidate(candidate.account).pool;
     const seat = seats.find((each) => each.replica === replica);
-    const [stake, seatedShare] = [seat?.stake ?? 0, Number(seat?.weight ?? 0) / (seated || 1)];
+    const stake = seat?.stake ?? 0;
+    const seatedShare = Number(seat?.weight ?? 0) / (seated || 1);
     const isTaken = replicas.some((each) => each.number === replica && hasKey(each, candidate));
     const role: CandidateReport["role"] = !isTaken ? "none" : stake > 0 ? "member" : "observer";
     const isReady = replica !== undefined && (answerOf(replica).find(ledger)?.call ?? 0) >= Math.max(1, lastRollCall);

@@ -77,7 +77,8 @@ export function isAsked(ledger: Ledger, { asked, call, closesAt }: Stage, replic
  */
 export function ready(ledger: Ledger, args: Arguments): Reply {
   const [word, call, directory = "", revealed = "", commitment = "", signature = ""] = args;
-  const [stage, number] = [STAGE.get(ledger), rangedInteger(word!, 0, Number.MAX_SAFE_INTEGER)];
+  const stage = STAGE.get(ledger);
+  const number = rangedInteger(word!, 0, Number.MAX_SAFE_INTEGER);
   const replica = replicasOf(ledger).find((each) => each.number === number);
   if (replica === undefined || call !== String(stage.call) || !isAsked(ledger, stage, number)) throw errors.notAsked();
   const isHash = (text: string): text is Hex => /^0x[\da-f]{64}$/.test(text);
@@ -175,7 +176,8 @@ function prepareByzantineMode({ context }: Ledger): boolean {
 }
 
 function select(ledger: Ledger, stage: Stage, ballot: Ballot): void {
-  const [term, { isLottery, seats }] = [TERM.get(ledger), PARAMETERS.get(ledger)];
+  const term = TERM.get(ledger);
+  const { isLottery, seats } = PARAMETERS.get(ledger);
   // After an outage, the first replicas that return must not get all seats.
   if (!isSupermajority(committeeOf(term).stakes, (at) => ballot.answering.includes(term.seats[at]!.replica)))
     openRollCall(ledger, { ...stage, obstacle: "too-few-answers" });

@@ -4,7 +4,8 @@ import type { Address } from "@quorate/evm";
 import { type Ledger, permitKey } from "../ledger.ts";
 import { allowed, PARAMETERS } from "./records.ts";
 
-export const [SENDERS, DEPLOYERS]: readonly [number, number] = [0, 1];
+export const SENDERS: number = 0;
+export const DEPLOYERS: number = 1;
 
 export interface Rules {
   readonly minGasPrice: bigint;

@@ -39,7 +39,8 @@ export function heaviest<C extends Weighted>(candidates: readonly C[], seats: nu
 function split<C extends Weighted>(candidates: readonly C[], seats: number) {
   const others = byWeight(candidates);
   const certain: C[] = [];
-  let [open, total] = [BigInt(seats), sumOf(others)];
+  let open = BigInt(seats);
+  let total = sumOf(others);
   for (; others.length > 0 && open * others[0]!.weight >= total; open--) {
     total -= others[0]!.weight;
     certain.push(others.shift()!);
@@ -68,7 +69,8 @@ export function draw<C extends Weighted>(candidates: readonly C[], seats: number
     .map((candidate) => ({ candidate, place: random(candidate.account.slice(2)) }))
     .sort((a, b) => compare(a.place, b.place));
   // Lengths are multiplied by `open`, so the space between two points is `total`.
-  let [point, end] = [(random("") * total) >> 256n, 0n];
+  let point = (random("") * total) >> 256n;
+  let end = 0n;
   const drawn: C[] = [];
   for (const { candidate } of shuffled) {
     end += open * candidate.weight;
@@ -109,12 +111,16 @@ const least = (...values: bigint[]): bigint => values.sort(compare)[0]!;
  * If the other seats therefore cannot take all of the excess, the rest stays with the heavy seats, which then exceed the cap.
  */
 export function stakesOf(seated: readonly Weighted[]): readonly number[] {
-  const [sorted, all, total] = [byWeight(seated), sumOf(seated), BigInt(STAKE_TOTAL)];
+  const sorted = byWeight(seated);
+  const all = sumOf(seated);
+  const total = BigInt(STAKE_TOTAL);
   const stakes = new Map<Weighted, bigint>();
-  let [left, weightLeft] = [total, all];
+  let left = total;
+  let weightLeft = all;
   // From the heaviest seat on, each seat takes its share of the remaining stake, and leaves at least 1 for each later seat.
   for (const [at, seat] of sorted.entries()) {
-    const [part, bound] = [roundedUp(left * seat.weight, weightLeft), roundedUp(5n * total * seat.weight, 4n * all)];
+    const part = roundedUp(left * seat.weight, weightLeft);
+    const bound = roundedUp(5n * total * seat.weight, 4n * all);
     stakes.set(seat, least(part, bound, STAKE_CAP, left - BigInt(sorted.length - 1 - at)));
     [left, weightLeft] = [left - stakes.get(seat)!, weightLeft - seat.weight];
   }

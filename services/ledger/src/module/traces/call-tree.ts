@@ -60,7 +60,9 @@ export class CallTree implements Tracer {
   enter(call: TracedCall): void {
     if (++this.#depth > this.#depthMax) return;
     this.#output.reserve(FIELDS_BYTES + 2 * call.input.length, CALL_STEPS);
-    const [parent, depth, input] = [this.#open, this.#depth, toHex(call.input)];
+    const parent = this.#open;
+    const depth = this.#depth;
+    const input = toHex(call.input);
     if (parent !== undefined) parent.callCount++;
     const { type, from, to, value, gas } = call;
     // biome-ignore format: one line for each field would hide the function
@@ -97,7 +99,8 @@ export class CallTree implements Tracer {
       const { type, from, to, value, input, output, failure, depth } = node;
       const { gas, gasUsed } = depth === 0 ? transaction : node;
       const logs = (undone.has(node) ? [] : node.logs).map(({ log, index, position }) => {
-        const [topics, data] = [log.topics.map((topic) => hexOf(packWord(topic))), toHex(log.data)];
+        const topics = log.topics.map((topic) => hexOf(packWord(topic)));
+        const data = toHex(log.data);
         return {
           address: log.address,
           topics,

@@ -103,7 +103,8 @@ function tracerOf(ledger: Ledger, given: unknown): (subject: Subject) => string 
 
 function flatTrace(ledger: Ledger, included: Included): readonly string[] {
   const { block, index, stored } = included;
-  const [tree, { state, run }] = [new CallTree(new Output(ledger)), replayOf(ledger, included)];
+  const tree = new CallTree(new Output(ledger));
+  const { state, run } = replayOf(ledger, included);
   run(state, tree);
   const [blockHash, transactionHash] = [block.hash, stored.hash].map(hexOf);
   return tree.flat({ blockHash, blockNumber: block.number, transactionHash, transactionPosition: index });
@@ -128,7 +129,8 @@ function traceCall(reader: Reader, call: unknown, block: unknown, given: unknown
 
 export const TRACE_METHODS: Methods = {
   debug_traceTransaction(reader, hash, options) {
-    const [included, trace] = [reader.find(hash), tracerOf(reader.ledger, options)];
+    const included = reader.find(hash);
+    const trace = tracerOf(reader.ledger, options);
     if (included === undefined) throw errors.unknownTransaction();
     return new Json(trace(replayOf(reader.ledger, included)));
   },

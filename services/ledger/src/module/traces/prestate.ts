@@ -78,7 +78,8 @@ export class Prestate implements WorldState {
       ...{ balance: quantity(balance), nonce: Number(nonce) || undefined },
       ...{ code: codeHash && codeOf(codeHash), codeHash, storage: shown(storage) },
     });
-    const [pre, post]: [Record<Address, object>, Record<Address, object>] = [{}, {}];
+    const pre: Record<Address, object> = {};
+    const post: Record<Address, object> = {};
     if (!options.diffMode) {
       for (const [address, { account, storage }] of this.read)
         if (account !== undefined || options.includeEmpty) pre[address] = whole(account ?? NO_ACCOUNT, storage);
@@ -88,7 +89,8 @@ export class Prestate implements WorldState {
     const slots = this.#changedSlots(changes);
     for (const [address, { account }] of this.read) {
       if (!accounts.has(address) && (options.disableStorage || !slots.has(address))) continue;
-      const [before, after] = [account ?? NO_ACCOUNT, accounts.has(address) ? accounts.get(address) : account];
+      const before = account ?? NO_ACCOUNT;
+      const after = accounts.has(address) ? accounts.get(address) : account;
       const [oldSlots = {}, newSlots = {}] = slots.get(address) ?? [];
       if (account !== undefined) pre[address] = whole(account, oldSlots);
       if (after === undefined) continue;
@@ -114,7 +116,8 @@ export class Prestate implements WorldState {
     for (const [address, slot, value] of slots) {
       this.#output.reserve(READ_BYTES);
       const [before, after] = changed.get(address) ?? [{}, {}];
-      const [key, { storage }] = [wordOf(slot), this.read.get(address)!];
+      const key = wordOf(slot);
+      const { storage } = this.read.get(address)!;
       if (storage[key] !== ZERO) before[key] = storage[key]!;
       if (value !== 0n) after[key] = wordOf(value);
       changed.set(address, [before, after]);

@@ -49,7 +49,8 @@ async function bridge(settings: object = {}) {
   ] as const;
   const addresses = await deployGateways(chains, checkpoints, payerOf(OWNER_SECRET), OWNER);
   const ends = await openGateways(chains, addresses);
-  const [outbox, inbox] = [new Contract(home, addresses[0]), new Contract(away, addresses[1])];
+  const outbox = new Contract(home, addresses[0]);
+  const inbox = new Contract(away, addresses[1]);
   const { bridged, token, vault } = deployEnds(home, away, addresses, 1e6);
   const warnings: string[] = [];
   const pass = (ms: number): void => {
@@ -160,7 +161,8 @@ describe("the gateway", () => {
         OWNER,
       );
     const all = signers.map((each) => each.attest(home.term, { ...proof.certificate, term: 0 }));
-    const [gateway, more] = [gatewayOn(away), certifiedBy(proof, { committee, signatures: all.with(2, "0x") })];
+    const gateway = gatewayOn(away);
+    const more = certifiedBy(proof, { committee, signatures: all.with(2, "0x") });
     expect(deliver(gateway, 1, certifiedBy(more, { signatures: [all[0]!, "0x", "0x"] }))).toBe("NotCertified");
     // One more unit of stake suffices. The token then refuses this gateway, because it is not its own.
     expect(deliver(gateway, 1, more)).toBe("RecipientFailed");
@@ -172,7 +174,8 @@ describe("the gateway", () => {
   it("refuses a former committee, and each committee after the expiry until the guardian names one", async () => {
     const { away, home, inbox, light, minted, pass, seat, transfer } = await bridge();
     const hash = transfer(5);
-    const [former, oldHeader] = [home.prove(hash), certifiedValue(home.certify(1))];
+    const former = home.prove(hash);
+    const oldHeader = certifiedValue(home.certify(1));
     seat("r5");
     const [handover] = home.prove(hash).handovers;
     const handOver = (next = handover!.next) =>
@@ -345,7 +348,9 @@ describe("the relayer", () => {
     ["the round of its second attempt has failed", 1, "eth_gasPrice", () => Promise.reject(new Error("NOQUORUM"))],
   ] as const)("delivers a message within a second after %s", async (_, side, failing, answer) => {
     const { away, chains, outbox, pass, relayer } = await bridge();
-    const [recipient, running, { request }] = [Contract.deploy(away, TOKEN, "()"), relayer(), chains[side]];
+    const recipient = Contract.deploy(away, TOKEN, "()");
+    const running = relayer();
+    const { request } = chains[side];
     const send = () => outbox.call(SEND, [addressOn(AWAY, recipient.address), "0x", []]);
     const round = async (): Promise<void> => {
       await running.round().catch(() => undefined);
@@ -396,7 +401,8 @@ describe("the relayer", () => {
   it("carries a refusal back, and pays nothing for a transfer that waits for the limit", async () => {
     const { away, bridged, locked, minted, pass, relayer, transfer, warnings } = await bridge();
     bridged.call("setLimit(uint256)", [10]);
-    const [there, back] = [relayer(), relayer(100, 1)];
+    const there = relayer();
+    const back = relayer(100, 1);
     for (const amount of [11, 6, 5]) {
       transfer(amount);
       await there.round();

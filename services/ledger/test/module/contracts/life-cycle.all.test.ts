@@ -76,7 +76,8 @@ describe.each(SIDES)("after a restore of ledger %i", (side) => {
     world.relay(world.move());
     restore();
     world.repeatLost(side);
-    const [first, before] = [world.messages.length, world.balance(side)];
+    const first = world.messages.length;
+    const before = world.balance(side);
     world.send(otherThan(side), 20);
     world.relay(first);
     expect([world.balance(side) - before, world.send(side, 1)]).toEqual([0n, "Closed"]);
@@ -131,7 +132,9 @@ describe("a move", () => {
 
   it("needs the owner of the ledger, a closed gateway, and an open one", () => {
     const world = new World();
-    const [[next], old, { wallet }] = [world.deployGateways(), world.gateway(0), world.ledgers[0].party("r1")];
+    const [next] = world.deployGateways();
+    const old = world.gateway(0);
+    const { wallet } = world.ledgers[0].party("r1");
     const refusals = [
       [old.address, encodeCall("close()")],
       [world.ends[0], encodeCall("moveTo(address)", [next!])],

@@ -79,7 +79,8 @@ it("the oracle refuses too few, repeated, foreign, altered and old reports", () 
 
 it("the oracle refuses a mirrored or empty signature", () => {
   const first = report(reporters[0]!, 100n);
-  const [second, third] = [report(reporters[1]!, 100n), report(reporters[2]!, 100n)];
+  const second = report(reporters[1]!, 100n);
+  const third = report(reporters[2]!, 100n);
   // With the negated `s` and the other `v`, `ecrecover` returns the same signer.
   const signature = String(first[2]);
   const s = word(CURVE_ORDER - BigInt(`0x${signature.slice(66, 130)}`)).slice(2);
@@ -90,7 +91,8 @@ it("the oracle refuses a mirrored or empty signature", () => {
 });
 
 it("a false reporter can keep an honest price in use for twice the age limit, and no longer", () => {
-  const [old, fresh] = [report(reporters[0]!, 100n, { age: MAX_AGE }), report(reporters[1]!, 50n)];
+  const old = report(reporters[0]!, 100n, { age: MAX_AGE });
+  const fresh = report(reporters[1]!, 50n);
   expect(submit(old, fresh, report(reporters[2]!, 100n))).toBe("ok");
   driver.time += 1000 * MAX_AGE;
   expect(oracle.view("latestAnswer()")).toBe(100n);

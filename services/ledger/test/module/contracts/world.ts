@@ -59,7 +59,8 @@ export const TOKEN = artifactOf(
 );
 /** An address to which the test token refuses to pay. */
 export const BLOCKED: Address = `0x${"bad".padStart(40, "0")}`;
-export const [HOME, AWAY] = [1337, 1338];
+export const HOME = 1337;
+export const AWAY = 1338;
 export const OWNER = new Wallet(OWNER_SECRET).address;
 export const DAY = 86_400;
 
@@ -184,7 +185,8 @@ export class World {
    * who has seen them can do that, because a restored ledger keeps its chain id, and so their signatures stay valid.
    */
   repeatLost(side: Side): void {
-    const [ledger, lost] = [this.ledgers[side], this.#lost[side]!];
+    const ledger = this.ledgers[side];
+    const lost = this.#lost[side]!;
     for (let nonce = ledger.nonceOf(OWNER); lost.has(nonce); nonce++)
       this.note(side, ledger.submit(lost.get(nonce)!).transactionHash);
   }
@@ -192,7 +194,8 @@ export class World {
   deployGateways(): readonly Address[] {
     const addresses = this.ledgers.map(nextAddress);
     for (const side of SIDES) {
-      const [own, remote] = [this.ledgers[side], this.ledgers[otherThan(side)]];
+      const own = this.ledgers[side];
+      const remote = this.ledgers[otherThan(side)];
       const { chainId, cluster, committee } = remote.term;
       const times = [Math.floor(own.time / 1000), remote.view<bigint>("unbondingSeconds()", "uint32") / 2n];
       const checkpoint = [cluster, chainId, committee.term, hashCommittee({ cluster }, committee), ...times];
@@ -300,7 +303,8 @@ export class World {
    * Returns the index in `messages` at which the new bridge's messages begin.
    */
   move(): number {
-    const [first, gateways] = [this.messages.length, this.deployGateways()];
+    const first = this.messages.length;
+    const gateways = this.deployGateways();
     for (const side of SIDES)
       this.govern(side, [
         [this.gateway(side).address, "close()"],

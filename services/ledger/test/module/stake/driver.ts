@@ -34,7 +34,9 @@ import {
   stakeLedger,
 } from "./genesis.ts";
 
-export const [PERIOD, UNBONDING, LONGEST_LOCK] = [100, 1000, 9000];
+export const PERIOD = 100;
+export const UNBONDING = 1000;
+export const LONGEST_LOCK = 9000;
 export const MEMBERS = 4;
 
 const keyOf = (number: number): Uint8Array => new Uint8Array(32).fill(number);
@@ -171,7 +173,8 @@ export class StakeDriver extends Driver {
    */
   enter(party: Party, amount?: number, { lock = 0, commission = 0 } = {}): string {
     const number = ++this.#keys;
-    const [key, attester] = [`0x${number.toString(16).padStart(64, "e")}` as const, attesterOf(number)];
+    const key = `0x${number.toString(16).padStart(64, "e")}` as const;
+    const attester = attesterOf(number);
     const keys = [[key, attester.address, "host:9001"], attester.provePossession(this.term, party.wallet.address, key)];
     const result =
       amount === undefined
@@ -246,7 +249,8 @@ export class StakeDriver extends Driver {
    * `attesters` are the keys that sign it; those that are not in `committee` are ignored.
    */
   forge(attesters: readonly Party["attester"][], number = 1, committee: Committee = this.term.committee): Certificate {
-    const [report, block] = [this.term, { number, blockHash: word(0xbad) }];
+    const report = this.term;
+    const block = { number, blockHash: word(0xbad) };
     const signatures = committee.attesters.map(
       (member) =>
         attesters.find(({ address }) => address === member)?.attest(report, { ...block, term: committee.term }) ?? "0x",

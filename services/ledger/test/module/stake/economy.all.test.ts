@@ -42,7 +42,8 @@ function changed(name: string, ...changes: readonly (readonly [string, string])[
  * weight, heaviest first.
  */
 const capped: StakeRule = (seats) => {
-  let [left, total] = [STAKE_TOTAL, seats.reduce((sum, { weight }) => sum + Number(weight), 0)];
+  let left = STAKE_TOTAL;
+  let total = seats.reduce((sum, { weight }) => sum + Number(weight), 0);
   return seats.map(({ weight }, at) => {
     const stake = Math.min(Math.ceil((left * Number(weight)) / total), 300_000, left - (seats.length - 1 - at));
     [left, total] = [left - stake, total - Number(weight)];

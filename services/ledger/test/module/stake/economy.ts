@@ -15,7 +15,8 @@ const STEPS = 40;
  * The number of candidates, and the total number of accounts. The accounts that are not candidates only delegate their tokens to
  * candidates.
  */
-const [CANDIDATES, PARTIES] = [7, 9];
+const CANDIDATES = 7;
+const PARTIES = 9;
 const MIN_STAKE = 10n ** 18n;
 /**
  * The maximum number of candidates that are slashed in one simulated run. A committee needs four members, so at least four
@@ -34,7 +35,8 @@ const DEFAULT_RULES = Object.fromEntries(
     undefined,
   ]),
 );
-const [UNBONDING, LONGEST_LOCK] = [14 * DAY, 90 * DAY];
+const UNBONDING = 14 * DAY;
+const LONGEST_LOCK = 90 * DAY;
 
 interface Position {
   readonly pool: number;
@@ -170,7 +172,8 @@ class Economy {
   }
 
   async step(): Promise<void> {
-    const [rng, world] = [this.#rng, this.#world];
+    const rng = this.#rng;
+    const world = this.#world;
     const side = rng.pick(SIDES);
     const ledger = world.ledgers[side];
     for (const each of world.ledgers) each.time += 2000;
@@ -217,12 +220,13 @@ class Economy {
   }
 
   #delegate(side: Side): boolean {
-    const [rng, ledger, { positions }] = [this.#rng, this.#world.ledgers[side], this.#models[side]!];
-    const [pool, holder] = [Math.floor(CANDIDATES * rng.next()), rng.pick([0, PARTIES - 2, PARTIES - 1])];
-    const [amount, lock] = [
-      rng.pick([1n, 999n, 10_000n * MIN_STAKE, 90_000_000n * MIN_STAKE]),
-      rng.pick([0, 0, 30 * DAY, LONGEST_LOCK]),
-    ];
+    const rng = this.#rng;
+    const ledger = this.#world.ledgers[side];
+    const { positions } = this.#models[side]!;
+    const pool = Math.floor(CANDIDATES * rng.next());
+    const holder = rng.pick([0, PARTIES - 2, PARTIES - 1]);
+    const amount = rng.pick([1n, 999n, 10_000n * MIN_STAKE, 90_000_000n * MIN_STAKE]);
+    const lock = rng.pick([0, 0, 30 * DAY, LONGEST_LOCK]);
     if (!this.#call(side, holder, "delegate(address,uint32)", [addressOf(ledger, pool), lock], amount)) return false;
     const find = () => positions.find((each) => each.pool === pool && each.holder === holder);
     if (!find()) positions.push(emptyPosition(pool, holder));
@@ -235,7 +239,9 @@ class Economy {
    * unbonded any. A candidate that is not slashed always keeps its own minimum stake bonded, so that part is excluded first.
    */
   #unbond(side: Side, position: Position, divisor: bigint): boolean {
-    const [ledger, model, { holder, pool }] = [this.#world.ledgers[side], this.#models[side]!, position];
+    const ledger = this.#world.ledgers[side];
+    const model = this.#models[side]!;
+    const { holder, pool } = position;
     const amount = (positionOf(ledger, position).amount - this.#keptBy(model, position)) / divisor;
     if (amount === 0n) return false;
     assert(
@@ -286,7 +292,8 @@ class Economy {
    * in order to lower its loss. Returns whether there was such a member.
    */
   #equivocate(side: Side): boolean {
-    const [ledger, { positions, slashed, terms }] = [this.#world.ledgers[side], this.#models[side]!];
+    const ledger = this.#world.ledgers[side];
+    const { positions, slashed, terms } = this.#models[side]!;
     const offences = terms
       .filter(({ lastSeenAt }) => ledger.time < lastSeenAt + 1000 * UNBONDING)
       .flatMap((term) => term.pools.flatMap((pool) => (term.proven.includes(pool) ? [] : { pool, term })))
@@ -313,7 +320,8 @@ class Economy {
    * and moving the bridge, need a vote of the holders too.
    */
   #vote(side: Side): boolean {
-    const [ledger, seats] = [this.#world.ledgers[side], this.#rng.pick([4, 5, 21])];
+    const ledger = this.#world.ledgers[side];
+    const seats = this.#rng.pick([4, 5, 21]);
     const governor = findGovernor(ledger) ?? installGovernor(ledger);
     const seatsNow = () => Number(ledger.view("parameters()", "uint8"));
     const before = seatsNow();
@@ -327,7 +335,9 @@ class Economy {
    * holder bonds or unbonds tokens, which must not change its voting weight. Returns whether the calls were executed.
    */
   #propose(side: Side, governor: Contract, calls: readonly Call[], isUnanimous: boolean): boolean {
-    const [rng, ledger, { positions, slashed }] = [this.#rng, this.#world.ledgers[side], this.#models[side]!];
+    const rng = this.#rng;
+    const ledger = this.#world.ledgers[side];
+    const { positions, slashed } = this.#models[side]!;
     for (const { holder, pool } of positions.filter(({ pool }) => slashed.includes(pool)))
       this.#call(side, 0, "collect(address,address)", [addressOf(ledger, pool), addressOf(ledger, holder)]);
     const weights = ledger.parties.map((_, holder) => this.#weightOf(side, holder));
@@ -344,7 +354,8 @@ class Economy {
       votes[Number(isFor)]! += weight;
     }
     assert.deepEqual(proposal.votes, votes, "the votes are not the weights of the snapshot");
-    const [[against, approving], hash] = [votes as [bigint, bigint], proposal.finish()];
+    const [against, approving] = votes as [bigint, bigint];
+    const hash = proposal.finish();
     const isAccepted = approving > against && approving >= (sum(weights) * QUORUM_PERCENT) / 100n;
     assert.equal(hash !== undefined, isAccepted, "the result does not follow the votes");
     if (hash !== undefined) this.#world.note(side, hash);
@@ -381,7 +392,8 @@ class Economy {
   }
 
   #backUp(side: Side): void {
-    const [restore, model] = [this.#world.backUp(side), structuredClone(this.#models[side]!)];
+    const restore = this.#world.backUp(side);
+    const model = structuredClone(this.#models[side]!);
     this.#backups[side]!.push(() => {
       restore();
       this.#models[side] = structuredClone(model);
@@ -436,7 +448,8 @@ class Economy {
   #checkBridge(): void {
     const { locked, minted } = this.#world;
     const unsettled = SIDES.flatMap((side) => {
-      const [{ Refunded, Sent }, { Paid }] = [this.#models[side]!.transfers, this.#models[otherThan(side)]!.transfers];
+      const { Refunded, Sent } = this.#models[side]!.transfers;
+      const { Paid } = this.#models[otherThan(side)]!.transfers;
       return [...Sent].flatMap(([id, amount]) => (Paid.has(id) || Refunded.has(id) ? [] : amount));
     });
     assert.equal(minted + sum(unsettled) - locked, this.#loss, "the shortfall is not what the restores have lost");
@@ -452,7 +465,8 @@ class Economy {
    * amounts.
    */
   #observe(side: Side, isNew = false): void {
-    const [ledger, model] = [this.#world.ledgers[side], this.#models[side]!];
+    const ledger = this.#world.ledgers[side];
+    const model = this.#models[side]!;
     if (!isNew && model.observedIndex === ledger.machine.index) return;
     model.observedIndex = ledger.machine.index;
     const { members } = ledger.machine.membership;
@@ -471,10 +485,8 @@ class Economy {
         "fees do not follow the weights that were counted",
       );
     }
-    const [isRead, isCounted] = [
-      stage === "roll-call" && nextSelectionAt !== model.readAt,
-      weightsAt !== model.countedAt,
-    ];
+    const isRead = stage === "roll-call" && nextSelectionAt !== model.readAt;
+    const isCounted = weightsAt !== model.countedAt;
     if (isRead || isNew) {
       // The contract counts the tokens of a slash until they are collected, but a slashed pool gets no further seat.
       for (const { amount, position, weight } of found) Object.assign(position, { read: weight, readAmount: amount });
@@ -517,7 +529,8 @@ class Economy {
     // The first selection may have read its weights before.
     for (let round = 0; round < 2; round++) this.#passPeriod(true);
     for (const side of SIDES) {
-      const [ledger, model] = [this.#world.ledgers[side], this.#models[side]!];
+      const ledger = this.#world.ledgers[side];
+      const model = this.#models[side]!;
       ledger.time += 1000 * LONGEST_LOCK;
       for (const position of model.positions) {
         this.#withdraw(side, position);

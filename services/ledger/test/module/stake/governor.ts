@@ -8,7 +8,9 @@ import { Contract } from "../contracts/contract.ts";
 import type { StakeDriver } from "./driver.ts";
 
 export const QUORUM_PERCENT = 33n;
-const [DELAY, VOTING, TIMELOCK] = [1, 5, 1];
+const DELAY = 1;
+const VOTING = 5;
+const TIMELOCK = 1;
 const PROPOSAL = "address[],uint256[],bytes[]";
 const GOVERNANCE = artifactOf("Governance");
 
@@ -44,7 +46,8 @@ export class Proposal {
 
   constructor(ledger: StakeDriver, governor: Contract, calls: readonly Call[]) {
     const data = calls.map(([, signature, ...values]) => toHex(encodeCall(signature, values)));
-    const [fields, title] = [[calls.map(([to]) => to), calls.map(() => 0), data], `at ${ledger.time}`];
+    const fields = [calls.map(([to]) => to), calls.map(() => 0), data];
+    const title = `at ${ledger.time}`;
     assert.equal(governor.call(`propose(${PROPOSAL},string)`, [...fields, title]), "ok");
     [this.#ledger, this.#governor, this.#values] = [ledger, governor, [...fields, toHex(keccak(Buffer.from(title)))]];
     this.#id = governor.view(`hashProposal(${PROPOSAL},bytes32)`, "uint256", ...this.#values);

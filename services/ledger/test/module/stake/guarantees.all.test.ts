@@ -140,7 +140,8 @@ describe("a slash", () => {
   it("reaches an offender that has replaced its keys, left and registered again", () => {
     const scene = new Scene();
     scene.select();
-    const [offender, forged] = [scene.party("r1"), scene.forge([scene.attester("r1")])];
+    const offender = scene.party("r1");
+    const forged = scene.forge([scene.attester("r1")]);
     expect(scene.enter(offender)).toBe("ok");
     scene.select();
     scene.unbond("r1", "r1", 1000);
@@ -151,7 +152,9 @@ describe("a slash", () => {
 
   it("cannot be moved to another account by registering the offender's old attester", () => {
     const scene = new Scene();
-    const [old, { wallet }, key] = [scene.attester("r1"), scene.party("r7"), word(0x77)];
+    const old = scene.attester("r1");
+    const { wallet } = scene.party("r7");
+    const key = word(0x77);
     const forged = scene.forge([old]);
     expect(scene.enter(scene.party("r1"))).toBe("ok");
     scene.select();
@@ -239,7 +242,8 @@ describe("a slash", () => {
     const truth = scene.certify(1);
     expect(new Set(offences.map((forged) => scene.slash(forged, truth)))).toEqual(new Set(["ok"]));
     scene.time += 100_000 * PERIOD;
-    const [{ address }, holder] = [scene.party("r1").wallet, scene.party("r8").wallet];
+    const { address } = scene.party("r1").wallet;
+    const holder = scene.party("r8").wallet;
     expect(scene.call(holder, "withdraw(uint256)", [0])).toBe("CollectFirst");
     scene.by("r8", "collect(address,address)", [address, holder.address]);
     expect(scene.gainOf("r8", "withdraw(uint256)", 0)).toBe(31_350n);
@@ -265,7 +269,8 @@ describe("a slash", () => {
 
   it("spares a true attestation, even if an old committee or a minority certifies another hash", () => {
     const scene = new Scene();
-    const [honest, { blockHash }] = [scene.certify(1).certificate, scene.forge([])];
+    const honest = scene.certify(1).certificate;
+    const { blockHash } = scene.forge([]);
     const ofOld = scene.certify(1, { blockHash });
     scene.delegate("r6", "r6", 500);
     scene.select();

@@ -57,14 +57,15 @@ class Model {
   }
 
   act(): void {
-    const [rng, { driver }] = [this.#rng, this];
+    const rng = this.#rng;
+    const { driver } = this;
     const holder = rng.pick(driver.parties);
     const candidate = rng.chance(0.5) ? holder : rng.pick(driver.parties);
-    const [{ wallet }, { address }, position] = [holder, candidate.wallet, this.#position(candidate, holder)];
-    const [amount, lock] = [
-      rng.pick([0, 1, 7, 499, 500, 123_457]),
-      rng.pick([0, 0, 1, 2999, LONGEST_LOCK, LONGEST_LOCK + 1]),
-    ];
+    const { wallet } = holder;
+    const { address } = candidate.wallet;
+    const position = this.#position(candidate, holder);
+    const amount = rng.pick([0, 1, 7, 499, 500, 123_457]);
+    const lock = rng.pick([0, 0, 1, 2999, LONGEST_LOCK, LONGEST_LOCK + 1]);
     const succeeds = (result: string): boolean => {
       // A panic or a failure without a name has digits or a hyphen.
       expect(result).toMatch(/^[A-Za-z]+$/);
@@ -110,11 +111,9 @@ class Model {
    * period.
    */
   #enter(...[party, ...terms]: Parameters<StakeDriver["enter"]>): string {
-    const [result, times, now] = [
-      this.driver.enter(party, ...terms),
-      this.#keyTimes.get(party)!,
-      this.driver.time / 1000,
-    ];
+    const result = this.driver.enter(party, ...terms);
+    const times = this.#keyTimes.get(party)!;
+    const now = this.driver.time / 1000;
     if (result === "ok") times.push(now);
     expect(times.filter((time) => time > now - PERIOD + 1).length).toBeLessThanOrEqual(7);
     return result;
@@ -122,7 +121,8 @@ class Model {
 
   /** Makes a candidate drop below the minimum stake and register again, as often as the contract allows. */
   #flicker(party: Party): void {
-    const [position, { wallet }] = [this.#position(party, party), party];
+    const position = this.#position(party, party);
+    const { wallet } = party;
     while (position.amount >= 500n) {
       const amount = Number(position.amount) - 499;
       expect(this.driver.call(wallet, "unbond(address,uint128)", [wallet.address, amount])).toBe("ok");
@@ -142,7 +142,8 @@ class Model {
   }
 
   #withdraw(holder: Party, succeeds: (result: string) => boolean): void {
-    const [{ driver }, list] = [this, this.#withdrawals.get(holder)!];
+    const { driver } = this;
+    const list = this.#withdrawals.get(holder)!;
     const id = Math.floor(this.#rng.next() * list.length);
     const before = driver.balance(holder.wallet.address);
     if (!succeeds(driver.call(holder.wallet, "withdraw(uint256)", [id]))) return;

@@ -179,8 +179,10 @@ class StakeScript {
    * committee stays within its fault bounds.
    */
   #causeFault(): void {
-    const [rng, { nemesis, replicas }] = [this.#rng, this.#run];
-    const [member, restartMs] = [rng.pick(replicas).self, 20 + 600 * rng.next()];
+    const rng = this.#rng;
+    const { nemesis, replicas } = this.#run;
+    const member = rng.pick(replicas).self;
+    const restartMs = 20 + 600 * rng.next();
     const later = (fault: Fault): void => this.#run.after(restartMs, () => nemesis.apply(fault));
     const verb = rng.pick([
       "wipe",
@@ -295,7 +297,8 @@ class StakeScript {
       signer,
       committee: signedIn,
     } = this.#rng.pick(suspects.length > 0 ? suspects : this.#evidence);
-    const [{ committee }, blockHash = stated] = [report, hashAt(number)];
+    const { committee } = report;
+    const blockHash = hashAt(number) ?? stated;
     const signatures = report.replicas.map((member): Hex => {
       const agrees = hashAt(number, this.#run.replicas[member]) === blockHash;
       return agrees ? PARTIES[member]!.attester.attest(report, { term: committee.term, number, blockHash }) : "0x";

@@ -97,7 +97,8 @@ const TOTAL = BigInt(STAKE_TOTAL);
 function forStakes(check: (seats: (Weighted & { stake: number })[], shareOf: (weight: bigint) => number) => void) {
   fc.assert(
     fc.property(fc.oneof(WEIGHTS, UNEQUAL), (weights) => {
-      const [stakes, all] = [stakesOf(weighted(weights)), sumOf(weighted(weights))];
+      const stakes = stakesOf(weighted(weights));
+      const all = sumOf(weighted(weights));
       const seats = weighted(weights).map((seat, at) => ({ ...seat, stake: stakes[at]! }));
       check(seats, (weight) => Number((TOTAL * weight + all - 1n) / all));
     }),

@@ -200,7 +200,8 @@ describe("the selection", () => {
 describe("a hostile candidate", () => {
   it("gets no seat by registering the name and the key of a member that has no candidate", () => {
     const driver = new StakeDriver({ amounts: [1000, 900, 800] });
-    const [member, thief] = [driver.party("r4"), driver.party("r8")];
+    const member = driver.party("r4");
+    const thief = driver.party("r8");
     const register = ({ attester, wallet }: Party) => {
       const possession = attester.provePossession(driver.term, wallet.address, member.key);
       return driver.call(wallet, REGISTER, ["r4", [member.key, attester.address, "host:1"], possession, 0, 0], 100);
@@ -236,7 +237,8 @@ describe("a hostile candidate", () => {
   });
 
   it("cannot change a draw by staying away when it is not drawn", () => {
-    const [all, some] = [new StakeDriver(LOTTERY), new StakeDriver(LOTTERY)];
+    const all = new StakeDriver(LOTTERY);
+    const some = new StakeDriver(LOTTERY);
     for (const driver of [all, some]) driver.select();
     const before = all.members;
     all.select();
@@ -358,7 +360,8 @@ describe("the contract", () => {
 
   it("releases tokens after their lock, and only the unbonding time after no committee rests on them", () => {
     const driver = new StakeDriver();
-    const [member, observer] = [driver.party("r1"), driver.party("r6")];
+    const member = driver.party("r1");
+    const observer = driver.party("r6");
     const withdraw = ({ wallet }: Party) => driver.call(wallet, "withdraw(uint256)", [0]);
     bond(driver, "r6", 1, 3 * UNBONDING);
     expect(bond(driver, "r6", 1, 0)).toBe("LockOutOfBounds");
@@ -387,7 +390,8 @@ describe("the contract", () => {
 
   it("shares fees by stake, and in a pool by weight after the commission", () => {
     const driver = new StakeDriver({ amounts: [1000, 1000, 1000, 100] });
-    const [pool, holder] = [driver.party("r7"), driver.party("r8").wallet];
+    const pool = driver.party("r7");
+    const holder = driver.party("r8").wallet;
     driver.enter(pool, 250, { commission: 2000 });
     driver.call(holder, "delegate(address,uint32)", [pool.wallet.address, LONGEST_LOCK], 375);
     driver.select();
@@ -402,7 +406,8 @@ describe("the contract", () => {
 
   it("lets only the owner set the price and the allow-lists, within bounds, from the next block on", () => {
     const driver = new StakeDriver();
-    const [{ owner }, { wallet }] = [driver, driver.party("r8")];
+    const { owner } = driver;
+    const { wallet } = driver.party("r8");
     const set = (signature: string, ...values: AbiValue[]) => driver.call(owner, signature, values);
     expect(driver.call(wallet, "setSeats(uint8)", [5])).toBe("NotOwner");
     expect([set("setSeats(uint8)", 3), set("setSeats(uint8)", 101)]).toEqual(["SeatsOutOfBounds", "SeatsOutOfBounds"]);

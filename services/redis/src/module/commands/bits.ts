@@ -111,7 +111,8 @@ function againstOthers([first = "", ...others]: readonly ByteString[], combine: 
 /** Returns the bits that are set in exactly one of the strings. */
 function inOneString(values: readonly ByteString[]): ByteString {
   const length = values.reduce((max, value) => Math.max(max, value.length), 0);
-  const [once, twice] = [new Uint8Array(length), new Uint8Array(length)];
+  const once = new Uint8Array(length);
+  const twice = new Uint8Array(length);
   for (const value of values)
     for (let at = 0; at < value.length; at++) {
       twice[at] = twice[at]! | (once[at]! & value.charCodeAt(at));

@@ -26,7 +26,8 @@ interface RestoreOptions {
 
 /** Parses the options of RESTORE. IDLETIME and FREQ are accepted but have no effect: the key counts as used now. */
 function restoreOptions(args: Arguments): RestoreOptions {
-  let [replace, absolute] = [false, false];
+  let replace = false;
+  let absolute = false;
   let statistic: string | undefined;
   for (let at = 0; at < args.length; at++) {
     const option = word(args[at]);

@@ -157,8 +157,13 @@ function searchOptions(
   const canStore = name === "GEORADIUS" || name === "GEORADIUSBYMEMBER";
   let { centre, size, unit = 1, target } = given;
   let source: "member" | "position" | undefined;
-  let [order, count]: [SearchOptions["order"], number] = [undefined, 0];
-  let [any, withDistance, withHash, withCoordinates, storesDistances] = [false, false, false, false, false];
+  let order: SearchOptions["order"] = undefined;
+  let count: number = 0;
+  let any = false;
+  let withDistance = false;
+  let withHash = false;
+  let withCoordinates = false;
+  let storesDistances = false;
   for (let at = 0; at < args.length; at++) {
     const option = word(args[at]);
     const left = args.length - at - 1;
@@ -351,7 +356,8 @@ export const geoCommands: CommandFamily = {
         if (rest.length > 0) throw syntaxError();
         const unit = unitWord === undefined ? 1 : unitArgument(unitWord);
         const set = readSortedSet(context, key!);
-        const [start, end] = [memberPosition(set, from!), memberPosition(set, to!)];
+        const start = memberPosition(set, from!);
+        const end = memberPosition(set, to!);
         return start === undefined || end === undefined ? NULL : bulk(distanceText(distanceBetween(start, end), unit));
       },
     },

@@ -45,7 +45,8 @@ export function scoreOf(position: Position): number {
  */
 function lowestScore({ column, row, step }: Cell): number {
   const scale = 2 ** (STEPS - step);
-  const [x, y] = [column * scale, row * scale];
+  const x = column * scale;
+  const y = row * scale;
   const high = 2 * spread(Math.floor(x / 0x10000)) + spread(Math.floor(y / 0x10000));
   return high * 2 ** 32 + 2 * spread(x & 0xffff) + spread(y & 0xffff);
 }
@@ -117,7 +118,8 @@ export function geohashOf(position: Position): string {
 export function distanceBetween(from: Position, to: Position): number {
   const across = sine((to.longitude * DEGREE - from.longitude * DEGREE) / 2);
   if (across === 0) return distanceOfLatitudes(from.latitude, to.latitude);
-  const [south, north] = [from.latitude * DEGREE, to.latitude * DEGREE];
+  const south = from.latitude * DEGREE;
+  const north = to.latitude * DEGREE;
   const along = sine((north - south) / 2);
   const part = along * along + cosine(south) * cosine(north) * across * across;
   return 2 * EARTH_RADIUS * arcsine(Math.min(1, Math.sqrt(part)));

@@ -186,7 +186,10 @@ function estimate(registers: Uint8Array): number {
  */
 function lowCorrection(part: number): number {
   if (part === 1) return Infinity;
-  let [power, weight, sum, before] = [part, 1, part, -1];
+  let power = part;
+  let weight = 1;
+  let sum = part;
+  let before = -1;
   while (sum !== before) {
     before = sum;
     power *= power;
@@ -202,7 +205,10 @@ function lowCorrection(part: number): number {
  */
 function highCorrection(part: number): number {
   if (part === 0 || part === 1) return 0;
-  let [root, weight, sum, before] = [part, 1, 1 - part, -1];
+  let root = part;
+  let weight = 1;
+  let sum = 1 - part;
+  let before = -1;
   while (sum !== before) {
     before = sum;
     root = Math.sqrt(root);

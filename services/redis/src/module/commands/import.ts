@@ -52,7 +52,8 @@ function apply(context: CommandContext, args: Arguments): boolean {
   if (stored.kind === "error") throw kernelErrors.aborted("position", stored);
   if (stored.kind !== "bulk" || stored.value !== expected) return false;
   if (hasSyncReaders(context)) throw errors.importWithReplica();
-  const [{ selected }, wasImporting] = [databases, !keys.isExpiring];
+  const { selected } = databases;
+  const wasImporting = !keys.isExpiring;
   for (let at = 0; at < commands.length; at++) {
     const words = commands[at]!;
     if (isSelect(words)) select(context, words);

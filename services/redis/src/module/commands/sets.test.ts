@@ -69,7 +69,8 @@ describe("random members", () => {
   });
 
   it("two machines with the same log choose the same members", () => {
-    const [left, right] = [withSet(100).driver, withSet(100).driver];
+    const left = withSet(100).driver;
+    const right = withSet(100).driver;
     for (const words of [
       ["SRANDMEMBER", "s", "-7"],
       ["SPOP", "s", "9"],

@@ -75,8 +75,10 @@ function* keysOf(set: CountedIndex): Generator<ByteString> {
 
 /** Merges two ascending sequences and removes duplicates. */
 function* merged(left: Members, right: Members): Generator<ByteString> {
-  const [ours, theirs] = [left[Symbol.iterator](), right[Symbol.iterator]()];
-  let [our, their] = [ours.next(), theirs.next()];
+  const ours = left[Symbol.iterator]();
+  const theirs = right[Symbol.iterator]();
+  let our = ours.next();
+  let their = theirs.next();
   while (our.done !== true || their.done !== true) {
     const takeOurs = our.done !== true && (their.done === true || our.value <= their.value);
     const takeTheirs = their.done !== true && (our.done === true || their.value <= our.value);
@@ -279,7 +281,8 @@ export const setCommands: CommandFamily = {
           index.removeRange(0, index.size);
         } else if (!index.isUnsorted && isLargePart(wanted, index.size)) {
           // Selection sampling: each member is removed with the probability `missing / left`.
-          let [left, missing] = [index.size, wanted];
+          let left = index.size;
+          let missing = wanted;
           const keep = ([member]: TreeEntry): boolean => {
             if (random.below(left--) >= missing) return true;
             missing--;

@@ -44,7 +44,11 @@ function sortOptions(args: Arguments, canStore: boolean): SortOptions {
   const get: ByteString[] = [];
   let by: ByteString | undefined;
   let target: ByteString | undefined;
-  let [offset, limit, descending, alpha, keepsOrder] = [0, -1, false, false, false];
+  let offset = 0;
+  let limit = -1;
+  let descending = false;
+  let alpha = false;
+  let keepsOrder = false;
   for (let at = 0; at < args.length; at++) {
     const option = word(args[at]);
     const left = args.length - at - 1;
@@ -76,7 +80,8 @@ function lookUpOf(context: CommandContext, pattern: ByteString): LookUp {
   if (star < 0) return () => undefined;
   const arrow = pattern.indexOf("->", star + 1);
   const field = arrow >= 0 && arrow + 2 < pattern.length ? memberKey(pattern.slice(arrow + 2)) : undefined;
-  const [before, after] = [pattern.slice(0, star), pattern.slice(star + 1, field === undefined ? undefined : arrow)];
+  const before = pattern.slice(0, star);
+  const after = pattern.slice(star + 1, field === undefined ? undefined : arrow);
   return (element) => {
     if (before.length + element.length + after.length > config.keyBytesMax) return undefined;
     const key = before + element + after;

@@ -161,7 +161,8 @@ export class SortedSet {
    * encoded score followed by a member.
    */
   #keepScoresOutside(from: ByteString, to: ByteString): void {
-    const [lowest, highest] = [from.slice(0, SCORE_BYTES), to.slice(0, SCORE_BYTES)];
+    const lowest = from.slice(0, SCORE_BYTES);
+    const highest = to.slice(0, SCORE_BYTES);
     this.#scores.replaceAll(
       filtered(this.#scores.walk(), ([member, packed]) => {
         // The score alone decides for most members.

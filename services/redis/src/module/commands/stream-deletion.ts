@@ -55,7 +55,8 @@ export function trimReferenced(
   end: number,
 ): number {
   const { groups } = stream;
-  let [removed, kept] = [0, 0];
+  let removed = 0;
+  let kept = 0;
   while (removed < count && removed + kept < end) {
     const id = stream.idAt(kept);
     if (policy === "delref") acknowledge(stream, groups, id);

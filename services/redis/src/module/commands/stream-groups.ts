@@ -205,7 +205,9 @@ function claimOptions({ aheadMs, start }: CommandContext, args: Arguments): Clai
   let deliveredAt = -1;
   let deliveries = -1;
   let lastId = LOWEST_ID;
-  let [force, justId, keepsDeleted] = [false, false, false];
+  let force = false;
+  let justId = false;
+  let keepsDeleted = false;
   for (let at = 0; at < args.length; at++) {
     const option = word(args[at]);
     const value = args[at + 1];

@@ -81,7 +81,8 @@ function rankOf(set: SortedSet, bound: LexBound, after: boolean): number {
   const { score } = set.at(0);
   const end = bound.member + (after ? "\0" : "");
   if (score === set.at(set.size - 1).score) return set.collection.index.rank(packScore(score) + end);
-  let [low, high] = [0, set.size];
+  let low = 0;
+  let high = set.size;
   while (low < high) {
     const middle = (low + high) >>> 1;
     if (set.at(middle).member < end) low = middle + 1;

@@ -218,7 +218,8 @@ export const feedCommands: CommandFamily = {
           count: 0,
           lastReset: "0-0",
         });
-        const [isPassive, outputKey] = [!options.refuses, streamOf(definition)];
+        const isPassive = !options.refuses;
+        const outputKey = streamOf(definition);
         return start(context, context.derivedIndexes.create({ ...definition, isPassive, outputKey, state }));
       },
     },

@@ -163,7 +163,8 @@ function onChange(context: CommandContext, capture: DerivedIndex, change: Captur
 function onOverflow(context: CommandContext, capture: DerivedIndex, change: CaptureChange | undefined): number {
   if (!isRunning(context, capture)) return 0;
   if (change === undefined) return reset(context, capture, false);
-  const [feed, { key }] = [feedOf(capture), change];
+  const feed = feedOf(capture);
+  const { key } = change;
   const writer = writerOf(context, capture, key);
   if (recordedOf(feed, key) !== true) movePart(context, capture, key, undefined);
   else {
@@ -295,7 +296,8 @@ function onChangeRecords(
 ): void {
   const feed = feedOf(capture);
   const stream = editStream(context, streamOf(capture));
-  const [bytesBefore, bytesMax] = [stream.bytes, bytesMaxOf(context, capture)];
+  const bytesBefore = stream.bytes;
+  const bytesMax = bytesMaxOf(context, capture);
   const time = Math.max(feed.time, unixTimeOf(context, context.time));
   let { count, lastReset } = feed;
   for (let at = 0; at < changeRecords.length; at++) {

@@ -174,7 +174,8 @@ function groupCommand(
   return ["XCLAIM", key, name, owner, "0", formatId(subject), ...state, "FORCE", "JUSTID"];
 }
 
-const [MULTI, EXEC] = [encodeCommand(["MULTI"]), encodeCommand(["EXEC"])];
+const MULTI = encodeCommand(["MULTI"]);
+const EXEC = encodeCommand(["EXEC"]);
 
 function onChangeRecords(
   context: CommandContext,
@@ -185,7 +186,8 @@ function onChangeRecords(
   const records = context.records(RECORDS);
   const before = stateOf(capture);
   let { start, end, isOpen } = before;
-  let [chunk, selected] = ["", ""];
+  let chunk = "";
+  let selected = "";
   const store = (): void => {
     records.put(bytesPrefix(before.feed) + u48(end), joined(chunk));
     end += chunk.length;
@@ -211,7 +213,8 @@ function onChangeRecords(
 /** Removes some of the bytes that no reader can ask for, and returns the offset of the first byte that stays. */
 function trim(context: CommandContext, { feed, oldest, start }: SyncState, extraBytes: number): number {
   if (oldest >= start) return oldest;
-  const [records, prefix] = [context.records(RECORDS), bytesPrefix(feed)];
+  const records = context.records(RECORDS);
+  const prefix = bytesPrefix(feed);
   const limit = TRIM.limit + Math.floor(extraBytes / CHUNK_BYTES);
   const range = { from: prefix + u48(oldest), to: prefix + u48(start), limit, bytesMax: TRIM.bytesMax + extraBytes };
   let offset = oldest;
@@ -242,7 +245,9 @@ function existing(context: CommandContext, reader: ByteString): ByteString {
 
 /** Starts or renews the lease of a reader. Database 0 must be selected. */
 function hold(context: CommandContext, reader: ByteString, offset: number): void {
-  const [records, capture, until] = [context.records(RECORDS), captureOf(context)!, context.start + LEASE_MS];
+  const records = context.records(RECORDS);
+  const capture = captureOf(context)!;
+  const until = context.start + LEASE_MS;
   const before = records.get(`r${reader}`);
   if (before !== undefined) records.clearDeadline(LEASE, reader, readU48(before, 0));
   records.setDeadline(LEASE, reader, until);
@@ -265,7 +270,7 @@ function open(context: CommandContext, reader: ByteString): void {
   if (!READER.test(reader) || readersOf(context).length >= READERS_MAX) throw errors.syncReaders(READERS_MAX);
   checkRunning(context);
   for (
-    let [database, feed] = [0, 0];
+    let database = 0, feed = 0;
     database < DATABASES && (feed !== 0 || captureOf(context) === undefined);
     database++
   ) {

@@ -7,7 +7,8 @@ const POLYNOMIAL_LOW = 0xac4bc9b5;
 const HIGH = new Uint32Array(256);
 const LOW = new Uint32Array(256);
 for (let byte = 0; byte < 256; byte++) {
-  let [high, low] = [0, byte];
+  let high = 0;
+  let low = byte;
   for (let bit = 0; bit < 8; bit++) {
     const isOdd = (low & 1) === 1;
     low = (low >>> 1) | (high << 31);

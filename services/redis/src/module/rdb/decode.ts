@@ -130,7 +130,9 @@ function fieldReader(reader: DumpReader, type: number): () => Field {
   if (type === TYPE.hash) return () => field(reader.string(), reader.string(), 0);
   if (type === TYPE.valkeyHash2)
     return () => {
-      const [name, value, at] = [reader.string(), reader.string(), Number(reader.signed(8))];
+      const name = reader.string();
+      const value = reader.string();
+      const at = Number(reader.signed(8));
       return field(name, value, at === -1 ? 0 : Math.max(1, at));
     };
   const first = reader.unsigned(8);

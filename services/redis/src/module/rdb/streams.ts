@@ -31,7 +31,8 @@ const readId = (reader: DumpReader): StreamId => reader.u64() + reader.u64();
  */
 export function* encodeStream(stream: Stream, heldBytesMax: number): Generator<ByteString> {
   const held: ByteString[] = [];
-  let [count, bytes] = [0, 0];
+  let count = 0;
+  let bytes = 0;
   for (const node of nodesOf(stream)) {
     count++;
     bytes += node.length;
@@ -48,7 +49,8 @@ export function* encodeStream(stream: Stream, heldBytesMax: number): Generator<B
 
 function* nodesOf(stream: Stream): Generator<ByteString> {
   let node: Entry[] = [];
-  let [bytes, left] = [0, stream.length];
+  let bytes = 0;
+  let left = stream.length;
   for (const entry of stream.range(LOWEST_ID, HIGHEST_ID)) {
     node.push(entry);
     for (const { length } of entry.words!) bytes += length;
@@ -115,7 +117,8 @@ export type StreamPart =
  * - 5 (8.8) adds the pending entries that `XNACK` has taken from their consumers.
  */
 export function* decodeStream(reader: DumpReader, form: number): Generator<StreamPart> {
-  let [length, lastEntryId] = [0, LOWEST_ID];
+  let length = 0;
+  let lastEntryId = LOWEST_ID;
   for (let left = reader.length(); left > 0; left--) {
     const first = reader.string();
     if (first.length !== ID_BYTES) throw errors.badFormat();

@@ -69,7 +69,8 @@ export function readShares(context: CommandContext): Share[] {
   const shares: Share[] = [];
   for (const from = new Unpacker(context.records(RECORDS).get(SHARES) ?? ""); !from.done; ) {
     context.meter.unpack(5);
-    const [replica, series] = [from.varint(), from.sized()];
+    const replica = from.varint();
+    const series = from.sized();
     shares.push({ replica, series, number: from.varint(), bytes: from.varint(), misses: from.varint() });
   }
   return shares;
@@ -146,7 +147,8 @@ function subtract(records: HostRecords, share: Share, turn: Turn): void {
 export const sharesCheck: DeadlineKind = {
   name: CHECK,
   run(context, { at }) {
-    const [records, shares] = [context.records(RECORDS), readShares(context)];
+    const records = context.records(RECORDS);
+    const shares = readShares(context);
     const doubted = shares.filter((share) => isDoubted(share) && !hasEnded(share));
     for (const share of doubted) share.misses = context.time - at >= OUTAGE_MS ? 1 : share.misses + 1;
     writeShares(records, shares);
@@ -162,7 +164,8 @@ export const sharesCheck: DeadlineKind = {
 export const sharesEnd: DeadlineKind = {
   name: "redis.subscribers-end",
   run(context, _, turn) {
-    const [records, shares] = [context.records(RECORDS), readShares(context)];
+    const records = context.records(RECORDS);
+    const shares = readShares(context);
     for (const share of shares.filter(hasEnded)) subtract(records, share, turn);
     const left = shares.filter((share) => !hasEnded(share) || share.bytes > 0);
     writeShares(records, left);

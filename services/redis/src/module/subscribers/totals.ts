@@ -73,7 +73,8 @@ function addAt(records: HostRecords, key: ByteString, place: number, more: numbe
 
 /** Adds subscribers, or subtracts them. The name has the prefix of its tenant. */
 export function addToTotal(records: HostRecords, kind: SubscriptionKind, name: ByteString, more: number): void {
-  const [tenant, shown] = [varint(tenantOfName(name)), withoutTenant(name)];
+  const tenant = varint(tenantOfName(name));
+  const shown = withoutTenant(name);
   if (kind !== "pattern") {
     addAt(records, kind[0] + tenant + shown, 0, more);
     return;
@@ -97,7 +98,9 @@ export const patternCount = (context: CommandContext): number =>
 
 /** Returns the number of subscriptions to the patterns that match a channel. Beyond the limit of its steps, the number is too high. */
 export function patternSubscribers(context: CommandContext, channel: ByteString): number {
-  const [records, tenant, { meter }] = [context.records(RECORDS), tenantOf(context), context];
+  const records = context.records(RECORDS);
+  const tenant = tenantOf(context);
+  const { meter } = context;
   const lengths = records.get(`l${tenant}`);
   if (lengths === undefined) return 0;
   let steps = meter.usedShare < MATCHING_SHARE ? MATCHING_STEPS_MAX : 0;
@@ -120,7 +123,8 @@ export function patternSubscribers(context: CommandContext, channel: ByteString)
 }
 
 export function channelsMatching(context: CommandContext, kind: ChannelKind, pattern: ByteString): ByteString[] {
-  const [beginning, matches] = [beginningOf(pattern), globOf(pattern, context.meter)];
+  const beginning = beginningOf(pattern);
+  const matches = globOf(pattern, context.meter);
   const prefix = kind[0] + tenantOf(context) + beginning;
   const channels: ByteString[] = [];
   for (const [rest] of recordsAfter(context.records(RECORDS), prefix, CHANNELS_PER_PAGE))

@@ -75,7 +75,8 @@ function killFilterOf({ client, server }: CommandCall, args: readonly ByteString
   const filter: ClientFilter = { except: client.id };
   if (args.length % 2 === 1) throw new CommandError("ERR syntax error");
   for (let at = 0; at < args.length; at += 2) {
-    const [option, value] = [args[at]!.toLowerCase(), args[at + 1]!];
+    const option = args[at]!.toLowerCase();
+    const value = args[at + 1]!;
     if (option === "id") filter.ids = [positiveNumber(value, "ERR client-id should be greater than 0")];
     else if (option === "addr") filter.address = addressOf(value);
     else if (option === "laddr") filter.localAddress = addressOf(value);

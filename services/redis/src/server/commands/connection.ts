@@ -210,7 +210,8 @@ async function signIn(
   user: ByteString | undefined,
   secret: ByteString,
 ): Promise<Reply | undefined> {
-  const [userText, secretText] = [user === undefined ? undefined : textOf(user), textOf(secret)];
+  const userText = user === undefined ? undefined : textOf(user);
+  const secretText = textOf(secret);
   if (secretText === undefined || (user !== undefined && userText === undefined)) return WRONG_PASS;
   try {
     if (await client.connection.signIn(userText, secretText)) {

@@ -58,9 +58,11 @@ const human = (bytes: number): string =>
  * are on disk, and only partly in the memory of the process. So there is no `mem_fragmentation_ratio`.
  */
 const memory: Section = ({ replica, statistics }) => {
-  const [limit, stats] = [readLimit(replica), replica.stats()];
+  const limit = readLimit(replica);
+  const stats = replica.stats();
   const { bytes = 0, bytesPeak = 0 } = stats?.data ?? {};
-  const [rss, total] = [process.memoryUsage.rss(), systemMemoryBytes()];
+  const rss = process.memoryUsage.rss();
+  const total = systemMemoryBytes();
   return {
     used_memory: bytes,
     used_memory_human: human(bytes),

@@ -268,7 +268,8 @@ const config: ServerCommand = {
     }
   },
   finish(call, translated) {
-    const [{ client, server }, args] = [call, call.args.slice(1)];
+    const { client, server } = call;
+    const args = call.args.slice(1);
     if (translated[0] !== "SETTING.SET") return keepSignedIn(client, translated);
     if (pairsOf(args).every(([name]) => isReplicated(name.toLowerCase(), client.connection.tenant))) return undefined;
     // A user can have SETTING.SET without CONFIG SET.

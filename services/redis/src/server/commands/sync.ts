@@ -12,7 +12,8 @@ function readerOf({ client, server: { logger, replica, syncReaders } }: CommandC
 }
 
 async function synchronize(call: CommandCall, isPsync: boolean): Promise<Reply> {
-  const [{ client, server }, reader] = [call, readerOf(call)];
+  const { client, server } = call;
+  const reader = readerOf(call);
   const { actor, user = "" } = client.connection;
   // The rules `+sync` and `+psync` do not suffice: the file has all keys, as a backup has.
   const refusal = (): Reply | undefined => {
@@ -72,7 +73,8 @@ const replconf: ServerCommand = {
   summary: "Describes the client before SYNC or PSYNC, or acknowledges an offset.",
   syntax: "REPLCONF option value [option value ...]",
   run(call) {
-    const [{ args }, reader] = [call, readerOf(call)];
+    const { args } = call;
+    const reader = readerOf(call);
     const isAck = args[0]?.toLowerCase() === "ack";
     if (isAck) reader.acknowledge(wholeNumber(args[1] ?? "") ?? 0);
     // A reply would be a part of the copy.

@@ -117,7 +117,8 @@ export class LinkSession {
   }
 
   #accessRefusal(): string | undefined {
-    const [{ actor, signInRefusal }, { access, replica }] = [this.#connection, this.#server];
+    const { actor, signInRefusal } = this.#connection;
+    const { access, replica } = this.#server;
     return signInRefusal ?? access.refusal(actor, replica.commands.get("session.attach")!);
   }
 

@@ -52,7 +52,8 @@ const paired = ({ type, value }: Wire): Wire => {
 const withinSeconds =
   (unit: number): Agreement =>
   (ours, theirs) => {
-    const [left, right] = [Number(ours.value), Number(theirs.value)];
+    const left = Number(ours.value);
+    const right = Number(theirs.value);
     if (ours.type !== ":" || theirs.type !== ":" || left < 0 || right < 0) return equal(ours, theirs, []);
     return Math.abs(left - right) * unit <= 1500;
   };
@@ -64,7 +65,8 @@ const withinSeconds =
 const each =
   (agreement: Agreement): Agreement =>
   (ours, theirs, words) => {
-    const [left, right] = [ours.value, theirs.value];
+    const left = ours.value;
+    const right = theirs.value;
     if (!Array.isArray(left) || !Array.isArray(right)) return equal(ours, theirs, words);
     return left.length === right.length && left.every((item, at) => agreement(item, right[at], words));
   };
@@ -74,7 +76,8 @@ const sameShape: Agreement = (ours, theirs) => {
   if (ours.type !== theirs.type || (ours.value === null) !== (theirs.value === null)) return false;
   if (ours.type === "-") return equal(ours, theirs, []);
   if (!Array.isArray(ours.value)) return true;
-  const [left, right] = [ours.value, theirs.value as readonly Wire[]];
+  const left = ours.value;
+  const right = theirs.value as readonly Wire[];
   return left.length === right.length && left.every((item, at) => sameShape(item, right[at]!, []));
 };
 
@@ -104,7 +107,8 @@ const aPage: Agreement = (ours, theirs, words) => {
   if (!Array.isArray(ours.value) || !Array.isArray(theirs.value) || theirs.value.length !== 2) return false;
   const count = words.findLastIndex((word) => word.toLowerCase() === "count");
   if (words[2] !== "0" || count < 3 || !asksForAll(words[count + 1])) return ours.value.length === 2;
-  const [left, right] = [ours.value, theirs.value as readonly Wire[]];
+  const left = ours.value;
+  const right = theirs.value as readonly Wire[];
   const page =
     ["hscan", "zscan"].includes(words[0]!.toLowerCase()) && !/^novalues$/i.test(words.at(-1)!)
       ? unorderedPairs

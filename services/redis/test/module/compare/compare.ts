@@ -101,7 +101,8 @@ async function firstDifference(
   const ours = answer(driver, batch).map((reply) => toWire(reply, protocol));
   let queued: Words[] = [];
   for (const [at, words] of batch.entries()) {
-    const [left, right] = [ours[at]!, theirs[at]!];
+    const left = ours[at]!;
+    const right = theirs[at]!;
     if (!agreeOnOne(words, queued, left, right)) return { at, words, ours: left, theirs: right };
     if (right.value === "QUEUED") queued.push(words);
     else if (["exec", "discard"].includes(words[0]!.toLowerCase())) queued = [];
@@ -139,7 +140,8 @@ function agreeOnOne(words: Words, queued: readonly Words[], ours: Wire, theirs: 
  */
 function agreeOnAll(queued: readonly Words[], ours: Wire, theirs: Wire): boolean {
   if (!Array.isArray(ours.value) || !Array.isArray(theirs.value) || ours.type !== theirs.type) return false;
-  const [left, right]: (readonly Wire[])[] = [ours.value, theirs.value];
+  const left: readonly Wire[] = ours.value;
+  const right: readonly Wire[] = theirs.value;
   return left!.length === right!.length && queued.every((words, at) => agree(words, left![at]!, right![at]!));
 }
 

@@ -37,7 +37,8 @@ describe.skipIf(!hasReference())("DUMP and RESTORE", () => {
 });
 
 it.skipIf(!hasReference())("Redis can trim a stream that it has restored from DUMP", async () => {
-  const [client, driver] = [await RespClient.connect((await RedisServer.start()).port), new Driver()];
+  const client = await RespClient.connect((await RedisServer.start()).port);
+  const driver = new Driver();
   for (const id of [1, 2, 3]) driver.run("XADD", "s", `${id}-1`, "field", "value");
   client.send(["RESTORE", "s", "0", String(toWire(driver.run("DUMP", "s"), 2).value)], ["XTRIM", "s", "MAXLEN", "1"]);
   expect(await client.replies(2)).toEqual(["OK", ":2"]);

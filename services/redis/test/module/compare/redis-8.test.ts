@@ -18,7 +18,8 @@ const expiry = (chance: Chance): Words =>
   ]);
 
 const conditional: Generator = (chance) => {
-  const [key, value] = [() => `k${chance.below(4)}`, () => `v${chance.below(3)}`];
+  const key = () => `k${chance.below(4)}`;
+  const value = () => `v${chance.below(3)}`;
   const comparison = (): Words => [chance.cased(chance.pick(["IFEQ", "IFNE"])), value()];
   const counted = (item: () => Words): Words => {
     const items = chance.some(1, 3, item);
@@ -52,7 +53,8 @@ const conditional: Generator = (chance) => {
 };
 
 const deleting: Generator = (chance) => {
-  const [id, group] = [() => `1-${chance.below(30)}`, () => `g${chance.below(2)}`];
+  const id = () => `1-${chance.below(30)}`;
+  const group = () => `g${chance.below(2)}`;
   const policy = (): Words => chance.pick([[], ["KEEPREF"], ["DELREF"], ["acked"], ["ACKED"], ["ACKED", "DELREF"]]);
   const ids = (): Words => {
     const some = chance.some(1, 4, () => (chance.once(50) ? "x" : id()));

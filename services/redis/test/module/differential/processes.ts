@@ -79,7 +79,9 @@ export async function applyIn(
   { config, runs }: Work,
 ): Promise<readonly string[]> {
   const directory = await mkdtemp(join(tmpdir(), "quorate-differential-"));
-  const [program, input, output] = [join(directory, "run.mjs"), join(directory, "job"), join(directory, "lines")];
+  const program = join(directory, "run.mjs");
+  const input = join(directory, "job");
+  const output = join(directory, "lines");
   try {
     await build({
       entryPoints: [PROGRAM],

@@ -45,7 +45,8 @@ const anyCommands: Generator = (chance) =>
 
 export function stepsOf(seed: number, { attacks, commands, programs }: Size): readonly Step[] {
   const chance = new Chance(seed);
-  const [lua, legal] = [new Programs(chance, anyCommands), new LegalCommands(chance, TABLE)];
+  const lua = new Programs(chance, anyCommands);
+  const legal = new LegalCommands(chance, TABLE);
   const transaction: Generator = () => [...transactions(REDIS)(chance), ["DISCARD"]];
   const groups: (readonly Words[])[] = [];
   const insert = (count: number, make: () => readonly Words[]): void => {

@@ -9,7 +9,8 @@ async function connect() {
       : await (await import("redis")).createClient({ url }).connect();
   return client.on("error", (error) => console.log(error.message));
 }
-const [redis, subscriber] = [await connect(), await connect()];
+const redis = await connect();
+const subscriber = await connect();
 const receive = (message) => console.log(`message ${message}`);
 if (name === "ioredis") await subscriber.on("message", (_, message) => receive(message)).subscribe(name);
 else await subscriber.subscribe(name, receive);

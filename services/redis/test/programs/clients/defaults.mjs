@@ -7,7 +7,8 @@ const [name, url] = process.argv.slice(2);
 
 if (name === "ioredis") {
   const { Redis } = await import("ioredis6");
-  const [redis, subscriber] = [new Redis(url), new Redis(url)];
+  const redis = new Redis(url);
+  const subscriber = new Redis(url);
   print(await redis.set("word", "old"));
   print(await redis.multi().hset("hash", "field", "1").hgetall("hash").zadd("scores", 1.5, "a").exec());
   print(await redis.eval(SCRIPT, 1, "count", "argument"));

@@ -4,7 +4,8 @@ import { setTimeout as pause } from "node:timers/promises";
 import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
 
-const [options, run] = [JSON.parse(process.argv[2]), process.argv[3]];
+const options = JSON.parse(process.argv[2]);
+const run = process.argv[3];
 const connect = () => new Redis({ ...options, maxRetriesPerRequest: null }).on("error", () => {});
 const redis = connect();
 

@@ -38,15 +38,16 @@ function scanSlice(
     index.status = { ...index.status, unscanned };
     return steps;
   };
-  for (let [position, isFirst] = [index.status.unscanned!, true]; ; ) {
+  for (let position = index.status.unscanned!, isFirst = true; ; ) {
     const page = index.context.keys.walk(position, SCANNED_KEYS);
     steps += KEY_STEPS * SCANNED_KEYS;
     for (const [key, entry] of page.keys) {
       if (entry.type !== type || !prefixes.some((prefix) => key.startsWith(prefix))) continue;
       // The first key ignores the step limit, because each slice must make progress.
-      const used = steps >= stepsMax && !isFirst ? undefined : add(key, entry);
+      const used: number | undefined = steps >= stepsMax && !isFirst ? undefined : add(key, entry);
       if (used === undefined) return stopAt(memberKey(key));
-      [steps, isFirst] = [steps + used, false];
+      steps += used;
+      isFirst = false;
     }
     if (page.next === undefined || steps >= stepsMax) return stopAt(page.next);
     position = page.next;

@@ -69,7 +69,8 @@ function alter(context: CommandContext, args: Arguments): Reply {
   const skipsScan = options.take("SKIPINITIALSCAN");
   options.oneOf(["SCHEMA"]);
   options.oneOf(["ADD"]);
-  const [before, added] = [index.definition, args.slice(options.at)];
+  const before = index.definition;
+  const added = args.slice(options.at);
   const definition = before.concat(added);
   countParsing(context, definition.concat(definition));
   // Parse the new fields from this command's arguments first, so that errors report positions in this command.

@@ -10,7 +10,8 @@ import { storedWidth, type VectorShape } from "./numbers.ts";
  * them. For the metric L2, the result is the square of the distance.
  */
 export function distanceFrom(query: readonly number[], shape: VectorShape): (payload: ByteString) => number {
-  const [{ dimensions, metric }, width] = [shape, storedWidth(shape)];
+  const { dimensions, metric } = shape;
+  const width = storedWidth(shape);
   // The loops take four components at a time. The added zeros change no sum.
   const own = new Float64Array(4 * Math.ceil(dimensions / 4));
   own.set(query);

@@ -119,7 +119,8 @@ export const tagOf = (field: Field, text: ByteString): ByteString =>
 
 export function trimmed(text: ByteString): ByteString {
   const isSpace = (at: number): boolean => text.charCodeAt(at) <= 32;
-  let [start, end] = [0, text.length];
+  let start = 0;
+  let end = text.length;
   while (start < end && isSpace(start)) start++;
   while (start < end && isSpace(end - 1)) end--;
   return text.slice(start, end);

@@ -50,7 +50,8 @@ function describeField({ identifier, name, type, flags, weight, separator, vecto
 
 function failureIn(payload: ByteString): { readonly key: ByteString; readonly error: ByteString } {
   const from = new Unpacker(payload);
-  const [problem, field] = [from.sized() as Problem, from.sized()];
+  const problem = from.sized() as Problem;
+  const field = from.sized();
   return { key: from.rest(), error: `${field === "" ? "the key" : `the field '${field}'`} ${PROBLEMS[problem]}` };
 }
 

@@ -217,7 +217,8 @@ function withEntry(entries: ByteString, id: number, payload: ByteString | undefi
  */
 function lastOf(entries: ByteString, bytes: number): { readonly id: number; readonly end: number } {
   const cursor = new Cursor(entries);
-  let [id, end] = [0, 0];
+  let id = 0;
+  let end = 0;
   while (cursor.next() && (end === 0 || cursor.end <= bytes)) ({ id, end } = cursor);
   return { id, end };
 }

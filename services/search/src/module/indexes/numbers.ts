@@ -59,7 +59,8 @@ export const PLACE_STEPS = 4;
 
 export function metersBetween(one: Place, other: Place): number {
   const at = (degrees: number) => circle((degrees * Math.PI) / 180);
-  const [north, east] = [at((other[1] - one[1]) / 2)[0], at((other[0] - one[0]) / 2)[0]];
+  const north = at((other[1] - one[1]) / 2)[0];
+  const east = at((other[0] - one[0]) / 2)[0];
   const haversine = Math.min(1, north * north + at(one[1])[1] * at(other[1])[1] * east * east);
   return 2 * EARTH_RADIUS_METERS * atan2(Math.sqrt(haversine), Math.sqrt(1 - haversine));
 }
@@ -72,7 +73,8 @@ function floatOf(bits: number): number {
 const SINGLE = new DataView(new ArrayBuffer(4));
 
 function halfOf(bits: number): number {
-  const [exponent, fraction] = [(bits >> 10) & 31, bits & 1023];
+  const exponent = (bits >> 10) & 31;
+  const fraction = bits & 1023;
   const size = exponent === 0 ? fraction / 0x100_0000 : ((1024 + fraction) * (1 << exponent)) / 0x200_0000;
   return exponent === 31 ? Number.NaN : bits >= 0x8000 ? -size : size;
 }

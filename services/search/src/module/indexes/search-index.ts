@@ -175,11 +175,13 @@ export class SearchIndex {
     };
     const source = new Source(this.context, entry, { step });
     const entries = isTooLarge ? failure(key, "size") : entriesOf(this.schema, key, source, { step });
-    const [before, { kind, length, lists }] = [this.#document(key), entries];
+    const before = this.#document(key);
+    const { kind, length, lists } = entries;
     const id = before?.id ?? this.status.lastId + 1;
     let removalSteps = 0;
     for (const [name, payload] of lists) removalSteps += ENTRY_STEPS + ((name.length + payload.length) >>> 5);
-    const [expireAt, fieldExpiry] = [entry.expireAt, source.nextFieldExpiry];
+    const expireAt = entry.expireAt;
+    const fieldExpiry = source.nextFieldExpiry;
     this.#setDocument(key, before, { id, kind, length, removalSteps, expireAt, fieldExpiry });
     return work + this.#setEntries(id, before, entries);
   }
@@ -213,7 +215,8 @@ export class SearchIndex {
   }
 
   #setEntries(id: number, before: Omit<Entries, "lists"> | undefined, entries: Entries | undefined): number {
-    const [{ status }, { lists }] = [this, entries ?? NO_ENTRIES];
+    const { status } = this;
+    const { lists } = entries ?? NO_ENTRIES;
     const record = (before && this.#records.get(`e${u48(id)}`)) ?? "";
     const old = unpackEntries(record);
     let work = ENTRY_STEPS + lists.size + old.size + (record.length >>> 7);
@@ -236,7 +239,8 @@ export class SearchIndex {
   }
 
   #setDocument(key: ByteString, before: StoredDocument | undefined, document: StoredDocument | undefined): void {
-    const [old, next] = [before && deadlineKey(before), document && deadlineKey(document)];
+    const old = before && deadlineKey(before);
+    const next = document && deadlineKey(document);
     if (old !== undefined && old !== next) this.#records.set(old, undefined);
     if (next !== undefined) this.#records.set(next, next[0] === "x" ? varint(document!.length) : key);
     this.#save(`k${key}`, document && packDocument(document));
@@ -319,7 +323,8 @@ const packEntries = (lists: Entries["lists"]): ByteString =>
 function unpackEntries(record: ByteString): ByteMap<ByteString | undefined> {
   const lists = new ByteMap<ByteString | undefined>();
   for (const from = new Unpacker(record); !from.done; ) {
-    const [name, kept] = [from.sized(), from.sized()];
+    const name = from.sized();
+    const kept = from.sized();
     lists.set(name, kept === "" ? undefined : kept.slice(1));
   }
   return lists;

@@ -69,7 +69,8 @@ function readRepetition(from: Scanner, atom: Part): Part {
   if (text === undefined) return atom;
   from.takeHere("?");
   const [low, high = low] = ({ "*": "0,", "+": "1,", "?": "0,1" }[text] ?? text.slice(1, -1)).split(",");
-  const [min, max] = [Number(low), high === "" ? Number.POSITIVE_INFINITY : Number(high)];
+  const min = Number(low);
+  const max = high === "" ? Number.POSITIVE_INFINITY : Number(high);
   return (points, starts, steps) => {
     let offsets = starts;
     for (let count = 0; count < min; count++) offsets = atom(points, offsets, steps);

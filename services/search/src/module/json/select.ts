@@ -111,7 +111,8 @@ class Selection {
       }
       case "matches":
       case "compares": {
-        const [lefts, rights] = [this.#valuesOf(condition.left, current), this.#valuesOf(condition.right, current)];
+        const lefts = this.#valuesOf(condition.left, current);
+        const rights = this.#valuesOf(condition.right, current);
         return lefts.some((left) => rights.some((right) => this.#relates(condition, left, right)));
       }
       default:

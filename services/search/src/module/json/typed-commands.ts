@@ -105,7 +105,8 @@ function calculate(context: CommandContext, args: Arguments, event: "json.numinc
     type: NUMBER,
     event,
     apply(value, replace) {
-      const [left, right] = [Number(value), Number(operand)];
+      const left = Number(value);
+      const right = Number(operand);
       const areIntegers = typeof value === "bigint" && typeof operand === "bigint";
       const result = areIntegers ? (isSum ? value + operand : value * operand) : isSum ? left + right : left * right;
       if (!(typeof result === "bigint" ? fitsInteger(result) : Number.isFinite(result))) throw errors.numberRange();
@@ -288,7 +289,9 @@ export const typedCommands: readonly CommandDefinition[] = [
     run(context, args) {
       const { meter } = context;
       const [, , text, start = "0", stop = "0"] = atMost(5, args);
-      const [wanted, first, last] = [parseJson(text!, meter), integerArgument(start), integerArgument(stop) - 1];
+      const wanted = parseJson(text!, meter);
+      const first = integerArgument(start);
+      const last = integerArgument(stop) - 1;
       return run(context, args, {
         type: ARRAY,
         allowsNoKey: false,
@@ -334,7 +337,8 @@ export const typedCommands: readonly CommandDefinition[] = [
     summary: "Keeps the elements from `start` to `stop`, both included, and returns the lengths of the arrays.",
     examples: [SET_USER, ["JSON.ARRTRIM user $.tags 1 -1", "1) (integer) 1"]],
     run(context, args) {
-      const [start, stop] = [integerArgument(args[2]!), integerArgument(args[3]!)];
+      const start = integerArgument(args[2]!);
+      const stop = integerArgument(args[3]!);
       return run(context, args, {
         type: ARRAY,
         event: "json.arrtrim",

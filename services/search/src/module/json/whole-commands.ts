@@ -33,7 +33,8 @@ export const SET_USER = ['JSON.SET user $ {"name":"Ada","visits":1,"tags":["a","
  */
 function set(context: CommandContext, [key, pathText, text]: Arguments, condition?: "NX" | "XX"): boolean {
   const { meter } = context;
-  const [path, value] = [pathArgument(meter, pathText!), parseJson(text!, meter)];
+  const path = pathArgument(meter, pathText!);
+  const value = parseJson(text!, meter);
   const before = Document.read(context, key!);
   const document = before ?? new Document(context, key!);
   if (path.segments.length === 0) {
@@ -76,11 +77,13 @@ function merged(target: Json | undefined, patch: Json, steps: Steps): Json {
 
 function merge(context: CommandContext, [key, pathText, text]: Arguments): Reply {
   const { meter } = context;
-  const [path, patch] = [pathArgument(meter, pathText!), parseJson(text!, meter)];
+  const path = pathArgument(meter, pathText!);
+  const patch = parseJson(text!, meter);
   const isRoot = path.segments.length === 0;
   const document = Document.read(context, key!) ?? (isRoot ? new Document(context, key!) : undefined);
   if (document === undefined) throw errors.notAtRoot();
-  const [matches, vacancies] = [document.select(path), document.vacancies(path)];
+  const matches = document.select(path);
+  const vacancies = document.vacancies(path);
   if (matches.length + vacancies.length === 0) return NULL;
   if (patch === null && !isRoot) document.remove(matches);
   else for (const match of matches.concat(vacancies)) document.replace(match, merged(match.value, patch, meter));

@@ -105,7 +105,8 @@ class Aggregation {
       return () => this.#sort(orders, count);
     }
     if (step === "LIMIT") {
-      const [offset, count] = [options.integer(0, COUNT_MAX), options.integer(0, COUNT_MAX)];
+      const offset = options.integer(0, COUNT_MAX);
+      const count = options.integer(0, COUNT_MAX);
       return () => this.#keep(this.#rows.slice(offset, offset + count), this.#total);
     }
     const text = options.text("<expression>");
@@ -126,7 +127,8 @@ class Aggregation {
     const reducers: (readonly [ByteString, Reducer])[] = [];
     while (options.take("REDUCE")) {
       this.#view.steps.step(8);
-      const [kind, start] = [options.oneOf(REDUCERS), options.at];
+      const kind = options.oneOf(REDUCERS);
+      const start = options.at;
       const words = options.list().map((word) => excerpt(word.replace(/^@/, "")));
       options.at = start;
       const args = options.group();

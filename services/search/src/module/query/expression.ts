@@ -103,7 +103,8 @@ function format(pattern: ByteString, ...texts: ByteString[]): ByteString {
 
 function geodistance(...parts: ByteString[]): Value {
   const numbers = parts.join().slice(0, 200).split(",");
-  const [one, other] = [placeIn(numbers.slice(0, 2).join()), placeIn(numbers.slice(2).join())];
+  const one = placeIn(numbers.slice(0, 2).join());
+  const other = placeIn(numbers.slice(2).join());
   return one === undefined || other === undefined ? null : Math.round(100 * metersBetween(one, other)) / 100;
 }
 

@@ -57,7 +57,8 @@ export class Highlighter {
     });
     const { open = "", close = "" } = tags ? this.#tags! : {};
     const marked = (first: number, last: number, start: number, end: number): ByteString => {
-      let [result, from] = ["", start];
+      let result = "";
+      let from = start;
       for (let at = first; at <= last; at++) {
         if (!isFound[at]) continue;
         const token = tokens[at]!;

@@ -55,7 +55,8 @@ export class Matcher {
         return this.#list(LIST.missing(node.field), within);
       case "range":
         return this.#numbers(node.field, within, 8, (record, at) => {
-          const [value, { min, max }] = [doubleAt(record, at), node];
+          const value = doubleAt(record, at);
+          const { min, max } = node;
           return (
             (min.isExcluded ? value > min.value : value >= min.value) &&
             (max.isExcluded ? value < max.value : value <= max.value)
@@ -157,7 +158,8 @@ export class Matcher {
   /** Returns the documents that have a vector in the field, with their distance from the query's vector as the score. */
   #distances({ field, vector }: VectorSearch, within: Ids | undefined): Hits {
     const { lists, steps } = this.#view;
-    const [distanceTo, hits] = [distanceFrom(vector, field.vector!), noHits()];
+    const distanceTo = distanceFrom(vector, field.vector!);
+    const hits = noHits();
     lists.visit(LIST.numbers(field), within, ({ id, payload }) => {
       steps.step(1 + (payload.length >>> 9));
       add(hits, id, distanceTo(payload));

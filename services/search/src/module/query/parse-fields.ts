@@ -152,7 +152,8 @@ export class FieldParser {
     if (from.match(/VECTOR_RANGE\b/iy) !== undefined)
       node = { kind: "sphere", radius: this.number(), ...this.#vectorSearch(named), as: undefined };
     else if (field.type === "GEO") {
-      const [center, radius] = [[this.number(-180, 180), this.number(-90, 90)] as const, this.number(0)];
+      const center = [this.number(-180, 180), this.number(-90, 90)] as const;
+      const radius = this.number(0);
       const { at } = from;
       const unit = METERS.get(this.word("<unit>").slice(0, 3).toLowerCase()) ?? from.fail("m | km | mi | ft", at);
       node = { kind: "circle", field, center, meters: radius * unit };

@@ -254,7 +254,10 @@ class QueryParser {
     const from = this.#from;
     this.#skipSingleQuote();
     if (!from.takeAll([/=>\s*/y, /\{/y])) return plain;
-    let [node, weight, slop, isOrdered] = [plain, 1, undefined as number | undefined, false];
+    let node = plain;
+    let weight = 1;
+    let slop = undefined as number | undefined;
+    let isOrdered = false;
     while (!from.take("}")) {
       const name = from.need(ATTRIBUTE, "$weight | $slop | $inorder | $yield_distance_as | }").toLowerCase();
       from.expect(":");

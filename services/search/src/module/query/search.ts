@@ -107,10 +107,8 @@ class Search {
       this.#filters.push({ kind: "range", field, min: readBound(options), max: readBound(options) });
     } else if (options.take("GEOFILTER")) {
       const field = this.#request.field(options.text("<field>"), "GEO");
-      const [center, radius] = [
-        [options.number(-180, 180), options.number(-90, 90)] as const,
-        options.number(0, COUNT_MAX),
-      ];
+      const center = [options.number(-180, 180), options.number(-90, 90)] as const;
+      const radius = options.number(0, COUNT_MAX);
       const unit = METERS.get(options.oneOf(["M", "KM", "MI", "FT"]).toLowerCase())!;
       this.#filters.push({ kind: "circle", field, center, meters: radius * unit });
     } else options.fail("LIMIT | SORTBY | RETURN | NOCONTENT | WITHSCORES | PARAMS | DIALECT | ...");
@@ -129,7 +127,8 @@ class Search {
         : firstOf(found.ids.length, offset + count, this.#comparison(found), this.#view.steps).slice(offset);
     const keys = this.#view.keysOf(page.map((at) => found.ids[at]!));
     const hasContent = !this.#flags.has("NOCONTENT") && this.#wanted?.length !== 0;
-    const [rows, results]: [Reply[], Reply[]] = [[], []];
+    const rows: Reply[] = [];
+    const results: Reply[] = [];
     for (const [place, at] of page.entries()) {
       this.#view.steps.step(8);
       const key = keys[place]!;

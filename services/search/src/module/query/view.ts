@@ -48,7 +48,8 @@ export class IndexView {
 
   visible(all: Hits): Hits {
     const hits = this.#expired.size === 0 ? all : kept(all, (id) => !this.#expired.has(id), this.steps);
-    const [mayRead, readable] = [this.#mayRead, this.#readable];
+    const mayRead = this.#mayRead;
+    const readable = this.#readable;
     if (mayRead === undefined) return hits;
     const unknown = kept(hits, (id) => !readable.has(id), this.steps).ids;
     this.lists.visit(LIST.keys, unknown, ({ id, payload }) => void readable.set(id, mayRead(payload)));

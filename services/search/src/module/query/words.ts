@@ -74,7 +74,8 @@ export function matchText(node: TextNode, view: IndexView, scorer: Scorer): Hits
   const union = new Union(steps);
   for (const [name, fields] of listsOf(node, view)) {
     if (fields.length === 0) continue;
-    const [weights, hits] = [weightsOf(fields, view), noHits()];
+    const weights = weightsOf(fields, view);
+    const hits = noHits();
     let occurrences = 0;
     lists.visit(name, undefined, (entry) => {
       const length = entry.number();
@@ -115,7 +116,8 @@ function positionsOf(nodes: readonly TextNode[], ids: Ids, view: IndexView): Map
         const found = positions.get(entry.id) ?? [];
         positions.set(entry.id, found);
         for (entry.number(); entry.start < entry.end; ) {
-          const [weight, position] = [weights[entry.number()]!, entry.number()];
+          const weight = weights[entry.number()]!;
+          const position = entry.number();
           if (weight >= 0) found.push(position);
         }
       });
@@ -157,7 +159,9 @@ export function keepNear(hits: Hits, parts: readonly Node[], nearness: Nearness,
 function areNear(lists: readonly (readonly number[])[], { slop, isOrdered }: Nearness): boolean {
   const cursors = lists.map(() => 0);
   for (;;) {
-    let [lowest, first, last] = [0, Number.POSITIVE_INFINITY, -1];
+    let lowest = 0;
+    let first = Number.POSITIVE_INFINITY;
+    let last = -1;
     for (const [at, list] of lists.entries()) {
       while (isOrdered && list[cursors[at]!]! <= last) cursors[at]!++;
       const position = list[cursors[at]!];
