@@ -5,8 +5,9 @@ import { type ProxyProcess, startProxy } from "@quorate/test-kit/proxy";
 import { medianOf } from "../cluster/median.ts";
 import { inScope } from "./turns.ts";
 
-/** How long a client writes before a fault, and after its start. */
+/** How long a client writes before a fault. */
 const CALM_MS = 1_000;
+/** How long a client writes after the start of a fault. */
 const FAULT_MS = 2_000;
 
 /** Returns the longest write of the proxy's only client, while the replica of that client gets a signal. */

@@ -9,12 +9,12 @@ const GOLD = tokens(1000);
 const USD = tokens(1000n * FIRST_PRICE);
 /** The swap fee of the Uniswap v3 pool, in millionths. It is 0.3 %, as in v2. */
 export const V3_FEE = 3000;
-/**
- * Uniswap v3 divides prices into ticks of 0.01 %. These are the pool's tick spacing, and the number of such spacings by which the
- * example's liquidity extends below and above the initial price. The liquidity thus covers the range from about a third of that
- * price to three times that price.
- */
+/** The tick spacing of the pool. Uniswap v3 divides prices into ticks of 0.01 %. */
 const TICK_SPACING = 60;
+/**
+ * The number of tick spacings by which the example's liquidity extends below and above the initial price. The liquidity thus
+ * covers the range from about a third of that price to three times that price.
+ */
 const TICKS = 180;
 
 const v2 = (name: string) => artifact(`@uniswap/v2-${name}.json`);

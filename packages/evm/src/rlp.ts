@@ -7,8 +7,9 @@ import { keccak } from "./bytes.ts";
  */
 export type RlpItem = Uint8Array | string | number | bigint | readonly RlpItem[];
 
-/** The maximum encoded sizes of a length prefix, and of a number of up to 256 bits including its prefix. */
+/** The maximum encoded size of a length prefix. */
 const PREFIX_BYTES_MAX = 9;
+/** The maximum encoded size of a number of up to 256 bits, including its prefix. */
 const NUMBER_BYTES_MAX = 33;
 const SCRATCH = /* @__PURE__ */ new Uint8Array(16 * 1024);
 

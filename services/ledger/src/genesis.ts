@@ -61,11 +61,9 @@ const DAY = 24 * 3600;
  */
 const STAKED_SUPPLY_MAX = 2n ** 128n - 1n;
 const GAS_PRICE_MAX = 10n ** 13n;
-/**
- * The default gas limit of a transaction, which is Ethereum's, and the highest limit that a genesis may set. With more gas, a
- * transaction could allocate too much memory.
- */
+/** The default gas limit of a transaction, which is Ethereum's. */
 const TRANSACTION_GAS_DEFAULT = 2 ** 24;
+/** The highest gas limit that a genesis may set. With more gas, a transaction could allocate too much memory. */
 const TRANSACTION_GAS_MAX = 2 ** 28;
 const WORD_MAX = 2n ** 256n - 1n;
 

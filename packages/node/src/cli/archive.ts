@@ -26,8 +26,9 @@ import { keysOf, withKeyOptions } from "./encryption.ts";
 
 const SECONDS_MAX = 31 * 86_400;
 const LINES_MAX = 100_000;
-/** The number of keys of one command, and the bytes of one key, that are printed. The filter sees all keys. */
+/** The number of keys of one command that are printed. The filter sees all keys. */
 const SHOWN_KEYS = 3;
+/** The bytes of one key that are printed. */
 const SHOWN_KEY_BYTES = 100;
 
 export function addArchive(program: Command, context: Context): void {

@@ -15,8 +15,8 @@ const errors = declareErrors("careless", { quoted: "ERR '{0}'" });
 const KIND = { name: "careless" };
 const DEADLINE = "careless.due";
 const ODD_CHANCE = 1 / 4;
-/** The disk would store "€" as "¬". The cache of keys has the key "a" of database 1 under the last name. */
 const NAMES = ["a", "b", "¬"];
+/** The disk would store "€" as "¬". The cache of keys has the key "a" of database 1 under the last name. */
 const ODD_NAMES = ["€", "a\uffff", "\u0100\u0101a"];
 /** A module in JavaScript can also pass a value that is no string. */
 const ODD_VALUES = ["€", "\ud800", "€".repeat(5000), 7, ["a"]] as readonly string[];

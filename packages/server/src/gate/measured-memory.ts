@@ -2,8 +2,9 @@
 import { getHeapStatistics, setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 
-/** Memory is short above these multiples of the heap limit: for the heap alone, and for the heap with all buffers. */
+/** Memory is short if the heap is above this multiple of its limit. */
 const HEAP_SHARE = 0.6;
+/** Memory is also short if the heap and all buffers together are above this multiple of the heap limit. */
 const TOTAL_SHARE = 1;
 
 export interface MeasuredMemory {

@@ -7,8 +7,9 @@ import { sliceOutput } from "../socket-input.ts";
 
 /** The memory of an unfinished handshake. OpenSSL allocates half of it as soon as a client announces a long message. */
 const HANDSHAKE_BYTES = 256 * 1024;
-/** The memory that stays for each byte of a handshake, and the same if these bytes may be certificates. */
+/** The memory that stays for each byte of a handshake. */
 const HELLO_FACTOR = 3;
+/** The memory that stays for each byte of a handshake that may contain certificates. */
 const CERTIFICATES_FACTOR = 10;
 /** Clients that have not signed in lose connections first, until they hold this many times less than the largest user. */
 const STRANGERS_WEIGHT = 16;

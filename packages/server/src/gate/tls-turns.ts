@@ -19,23 +19,26 @@ import { clearTimeout, setTimeout } from "node:timers";
 import type { TLSSocket } from "node:tls";
 import { divertTlsReads, type HandshakeLimits, restartReading, stopReading } from "../socket-input.ts";
 
-/** The time that the owners share in one turn, and the least that each of them gets. */
+/** The time that the owners share in one turn. */
 const TURN_MS = 50;
+/** The least time that each owner gets in one turn. */
 const OWNER_MS = 5;
 const HANDSHAKES_PER_TURN = 4;
 /** Older handshakes of an address have their own lane, so that a new client does not wait behind thousands of silent ones. */
 const NEW_MS = 1000;
 /** The time after which silent handshakes give way to others. Without it, an idle process would never sleep. */
 const SILENCE_MS = 1;
-/** The number of connections that read directly, and the diverted reads after which a connection replaces the oldest of them. */
+/** The number of connections that read directly. */
 const DIRECT_MAX = 512;
+/** The diverted reads after which a connection replaces the oldest one that reads directly. */
 const BUSY_READS = 64;
 /** The most that a record adds to its text, without optional padding. */
 const RECORD_BYTES = 96;
 /** A connection counts as served only after more events than this, so that a sign-in in a few messages waits for no whole round. */
 const FEW_EVENTS = 16;
-/** The key updates that a connection may make at once, and the time after which it may make one more. */
+/** The key updates that a connection may make at once. */
 const KEY_UPDATES_MAX = 16;
+/** The time after which a connection may make one more key update. */
 const KEY_UPDATE_MS = 1000;
 
 export const HANDSHAKES = "handshakes";

@@ -2,8 +2,9 @@
 import type { Address, Hex } from "@quorate/evm";
 import type { StakeSettings } from "./stake/settings.ts";
 
-/** The default limit of a contract's code size, which is Ethereum's, and the highest limit that a genesis may set. */
+/** The default limit of a contract's code size, which is Ethereum's. */
 export const CODE_BYTES_DEFAULT: number = 24_576;
+/** The highest limit of a contract's code size that a genesis may set. */
 export const CODE_BYTES_MAX: number = 256 * 1024;
 
 /** The state of an account before the first block. */

@@ -17,8 +17,9 @@ const mapOf = (fields: Fields): Reply => ({
 
 const wordsOf = (words: readonly ByteString[] = []): Reply => array(words.map(bulk));
 
-/** Patterns for the options of USER.SET that are followed by a hash, and for the rules of USER.RULES that contain one. */
+/** Matches the options of USER.SET that are followed by a hash. */
 const BEFORE_HASH = /^(?:hash|tokenhash|revoke)$/i;
+/** Matches the rules of USER.RULES that contain a hash. */
 const WITH_HASH = /^[#!]/;
 
 /**

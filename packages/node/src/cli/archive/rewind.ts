@@ -87,8 +87,9 @@ export async function rewind(
 }
 
 const BAR_WIDTH = 30;
-/** The time between two updates of the bar in a terminal, and between two lines in a log. */
+/** The time between two updates of the bar in a terminal. */
 const TERMINAL_MS = 200;
+/** The time between two lines in a log. */
 const LOG_MS = 5_000;
 
 class ProgressBar {

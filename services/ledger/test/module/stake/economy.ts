@@ -11,11 +11,9 @@ import type { StakeDriver } from "./driver.ts";
 import { type Call, findGovernor, installGovernor, Proposal, QUORUM_PERCENT } from "./governor.ts";
 
 const STEPS = 40;
-/**
- * The number of candidates, and the total number of accounts. The accounts that are not candidates only delegate their tokens to
- * candidates.
- */
+/** The number of accounts that are candidates. */
 const CANDIDATES = 7;
+/** The number of all accounts. Those that are not candidates only delegate their tokens to candidates. */
 const PARTIES = 9;
 const MIN_STAKE = 10n ** 18n;
 /**
