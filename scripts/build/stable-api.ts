@@ -48,15 +48,33 @@ export function stableApiOf(project: string, { name, unstable }: Omit<StablePack
       { module: ModuleKind.NodeNext, types: [] },
     );
     const { checker } = program.getProject();
-    const reached = new Map<Node, string>();
-    const exportLists = entries.map(({ specifier, file }) => {
-      const symbols = checker.getExportsOfModule(checker.getSymbolAtLocation(program.getSourceFile(file)!)!);
-      for (const symbol of symbols) reach(checker, symbol, reached);
-      const lines = symbols.map((symbol) => `    ${symbol.name}\n`).toSorted();
-      return `exports of "${specifier}":\n${lines.join("")}`;
+    const reached: Reached = new Map();
+    const exported = entries.map(({ specifier, file }) => {
+      const module = checker.getSymbolAtLocation(program.getSourceFile(file)!)!;
+      const values = checker.getPropertiesOfType(checker.getTypeOfSymbol(module)).map(({ name }) => name);
+      const origins = checker.getExportsOfModule(module).map((symbol) => reach(checker, symbol, reached));
+      return { specifier, values, origins };
+    });
+    const all = [...reached.values()];
+    /** Says which declaration a name stands for, if the name alone does not: it is an alias, or several files declare it. */
+    const noteOn = ({ written, name, file }: Origin): string => {
+      if (file === undefined) return "";
+      if (all.some((other) => other.name === name && other.file !== file)) return `// ${written} is ${name} of ${file}`;
+      return written === name ? "" : `// ${written} is ${name}`;
+    };
+    const exportLists = exported.map(({ specifier, values, origins }) => {
+      const lines = origins.map((origin) => {
+        const kind = values.includes(origin.written) ? "" : "type ";
+        return `    ${`${kind}${origin.written} ${noteOn(origin)}`.trimEnd()}\n`;
+      });
+      return `exports of "${specifier}":\n${lines.toSorted().join("")}`;
     });
     const declarations = [...reached]
-      .map(([node, name]) => ({ name, code: codeOf(node), hasComment: (node.jsDoc?.length ?? 0) > 0 }))
+      .map(([node, { name, uses }]) => ({
+        name,
+        code: [...new Set(uses.map(noteOn).filter((note) => note !== "")), codeOf(node)].join("\n"),
+        hasComment: (node.jsDoc?.length ?? 0) > 0,
+      }))
       .toSorted((left, right) => (`${left.name} ${left.code}` < `${right.name} ${right.code}` ? -1 : 1));
     const head = `// The ${declarations.length} stable declarations of ${name}. \`npm run api\` writes this file. See docs/stability.md.\n`;
     return {
@@ -70,29 +88,45 @@ export function stableApiOf(project: string, { name, unstable }: Omit<StablePack
 }
 
 /** Matches the files of the workspace's packages. The types of JavaScript and of other packages are no promise of Quorate. */
-const OWN_FILE = /\/node_modules\/(quorate|@quorate\/[^/]+)\/dist\//;
+const OWN_FILE = /\/node_modules\/(?:quorate|@quorate\/[^/]+)\/dist\/([^.]*)/;
 
-/** Adds the statements that declare a symbol to `reached`, with the symbol's name, and then the statements that they refer to. */
-function reach(checker: Checker, symbol: TypeSymbol, reached: Map<Node, string>): void {
-  const target = symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
-  for (const handle of target.declarations.filter(({ path }) => OWN_FILE.test(path))) {
+/** A name as an export or a reference writes it, and its declaration. Only a declaration in the list has a `file`. */
+interface Origin {
+  readonly written: string;
+  readonly name: string;
+  readonly file: string | undefined;
+}
+
+/** The stable statements, each with the names that it uses. */
+type Reached = Map<Node, { readonly name: string; readonly file: string; readonly uses: Origin[] }>;
+
+/** Adds the statements that declare a symbol to `reached`, and then the statements that they refer to. */
+function reach(checker: Checker, symbol: TypeSymbol, reached: Reached): Origin {
+  const { declarations, name } = symbol.flags & SymbolFlags.Alias ? checker.getAliasedSymbol(symbol) : symbol;
+  let file: string | undefined;
+  for (const handle of declarations.filter(({ path }) => OWN_FILE.test(path))) {
     const node = handle.resolve()!;
     const statement = isVariableDeclaration(node) ? node.parent.parent : node;
     // Members and parameters are listed as parts of their statement.
-    if (isSourceFile(statement) || !isSourceFile(statement.parent) || reached.has(statement)) continue;
-    reached.set(statement, target.name);
-    for (const used of checker.getSymbolAtLocation(identifiersIn(statement))) if (used) reach(checker, used, reached);
+    if (isSourceFile(statement) || !isSourceFile(statement.parent)) continue;
+    file = OWN_FILE.exec(handle.path)![1]!;
+    if (reached.has(statement)) continue;
+    const uses: Origin[] = [];
+    reached.set(statement, { name, file, uses });
+    for (const used of checker.getSymbolAtLocation(identifiersIn(statement)))
+      if (used) uses.push(reach(checker, used, reached));
   }
+  return { written: symbol.name, name, file };
 }
 
 const identifiersIn = (node: Node): Node[] =>
   isIdentifier(node) ? [node] : [...node.childrenIter()].flatMap(identifiersIn);
 
-/** Returns the text of a statement without its comments and private members, which may change freely. */
+/** Returns the text of a statement without the parts that may change freely: comments, and private fields and methods. */
 const codeOf = (statement: Node): string =>
   statement
     .getText()
-    .replace(/\/\*\*[\s\S]*?\*\/\s*|^ *(#private;|private .*)\n/gm, "")
+    .replace(/\/\*\*[\s\S]*?\*\/\s*|^ *(#private;|private (?!constructor).*)\n/gm, "")
     .replace(/^(export )?(declare )?/, "");
 
 /** Writes the `.d.ts` files and the manifests of the packages into a project. That is much faster than a build and an installation. */

@@ -6,7 +6,7 @@ import { createHash } from "node:crypto";
 import { viaDraft } from "../base/draft.ts";
 import { StorageError } from "../base/storage-error.ts";
 import { writeStream } from "../base/write-stream.ts";
-import { type EncryptionKey, type EncryptionKeys, findKey } from "../crypto/encryption-key.ts";
+import { deriveKey, type EncryptionKey, type EncryptionKeys, findKey } from "../crypto/encryption-key.ts";
 import { sodium } from "../crypto/sodium.ts";
 import { ByteReader, fileChunks } from "./byte-reader.ts";
 import {
@@ -35,7 +35,7 @@ class Encryptor {
 
   constructor(key: EncryptionKey) {
     const header = Buffer.alloc(sodium().crypto_secretstream_xchacha20poly1305_HEADERBYTES);
-    sodium().crypto_secretstream_xchacha20poly1305_init_push(this.#state, header, key.derive("backup"));
+    sodium().crypto_secretstream_xchacha20poly1305_init_push(this.#state, header, deriveKey(key, "backup"));
     this.start = Buffer.concat([Buffer.from(`${JSON.stringify({ format: FORMAT, key: key.id })}\n`), frameOf(header)]);
     this.#hash.update(this.start);
   }
@@ -195,7 +195,7 @@ function* decrypted(chunks: Generator<Buffer, void>, path: string, key: Encrypti
   try {
     reader.takeLine(HEAD_BYTES_MAX);
     const header = takeFrame(reader, path, HEAD_BYTES_MAX);
-    authentic(() => library.crypto_secretstream_xchacha20poly1305_init_pull(state, header, key.derive("backup")));
+    authentic(() => library.crypto_secretstream_xchacha20poly1305_init_pull(state, header, deriveKey(key, "backup")));
     while (tag[0] !== library.crypto_secretstream_xchacha20poly1305_TAG_FINAL) {
       const message = takeFrame(reader, path, FRAME_BYTES + added);
       const plain = Buffer.allocUnsafe(Math.max(0, message.length - added));

@@ -4,7 +4,7 @@
 import { randomBytes } from "node:crypto";
 import { StorageError } from "../base/storage-error.ts";
 import { Cipher, DATA_KEYS_MAX } from "./cipher.ts";
-import { type EncryptionKey, type EncryptionKeys, findKey, KEY_BYTES } from "./encryption-key.ts";
+import { deriveKey, type EncryptionKey, type EncryptionKeys, findKey, KEY_BYTES } from "./encryption-key.ts";
 
 export interface StoredKeys {
   /** The id of the operator's key that encrypts the data keys. */
@@ -13,7 +13,7 @@ export interface StoredKeys {
   readonly dataKeys: string;
 }
 
-const cipherOf = (key: EncryptionKey): Cipher => new Cipher([key.derive("data keys")]);
+const cipherOf = (key: EncryptionKey): Cipher => new Cipher([deriveKey(key, "data keys")]);
 
 export function readDataKeys(stored: StoredKeys, keys: EncryptionKeys | undefined, directory: string): Uint8Array[] {
   const cipher = cipherOf(findKey(keys, stored.key, directory));

@@ -6,21 +6,29 @@ export const KEY_BYTES = 32;
 const ID_BYTES = 8;
 const KEY_TEXT = /^(?:[0-9a-fA-F]{64}|[A-Za-z0-9+/]{43}=)$/;
 
-/** A key for encryption at rest. `parseEncryptionKeys` creates such keys. */
-export class EncryptionKey {
+/** A key for encryption at rest. Only `parseEncryptionKeys` can create one. */
+export interface EncryptionKey {
   /** The id that names the key in files and messages. It reveals nothing about the key. */
   readonly id: string;
-  readonly #secret: Uint8Array;
+}
 
-  constructor(secret: Uint8Array) {
-    this.#secret = secret;
-    this.id = this.derive("id").toString("hex", 0, ID_BYTES);
-  }
+/** The secrets of the keys. They are no members of `EncryptionKey`, because that type is stable. */
+const secrets = new WeakMap<EncryptionKey, Uint8Array>();
 
-  /** Derives a key for one purpose from this encryption key, with HKDF. Each purpose gets a different key. */
-  derive(purpose: "id" | "data keys" | "backup"): Buffer {
-    return Buffer.from(hkdfSync("sha256", this.#secret, "", `quorate ${purpose} 1`, KEY_BYTES));
-  }
+const derive = (secret: Uint8Array, purpose: string): Buffer =>
+  Buffer.from(hkdfSync("sha256", secret, "", `quorate ${purpose} 1`, KEY_BYTES));
+
+function keyOf(secret: Uint8Array): EncryptionKey {
+  const key = { id: derive(secret, "id").toString("hex", 0, ID_BYTES) };
+  secrets.set(key, secret);
+  return key;
+}
+
+/** Derives a key for one purpose from an encryption key, with HKDF. Each purpose gets a different key. */
+export function deriveKey(key: EncryptionKey, purpose: "data keys" | "backup"): Buffer {
+  const secret = secrets.get(key);
+  if (secret === undefined) throw new TypeError("an encryption key is invalid; pass the result of parseEncryptionKeys");
+  return derive(secret, purpose);
 }
 
 /**
@@ -39,7 +47,7 @@ export function parseEncryptionKeys(text: string, source = "the text"): Encrypti
     if (line === "" || line.startsWith("#")) return [];
     if (!KEY_TEXT.test(line))
       throw new StorageError("configuration", `line ${at + 1} of ${source} is not an encryption key; ${todo}`);
-    return new EncryptionKey(Buffer.from(line, line.endsWith("=") ? "base64" : "hex"));
+    return keyOf(Buffer.from(line, line.endsWith("=") ? "base64" : "hex"));
   });
   if (first === undefined) throw new StorageError("configuration", `${source} has no encryption key; ${todo}`);
   return [first, ...rest];
