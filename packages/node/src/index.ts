@@ -97,7 +97,8 @@ export function createReplica(options: ReplicaOptions): Promise<DeployedReplica>
 }
 
 /**
- * Opens servers for a replica that was opened without them, such as one of a local cluster. Opens all or none.
+ * Opens servers for a replica, all or none. Call it in the option `openServers` of a local cluster. If you call it elsewhere, the
+ * replica does not know the servers: its status does not list them, and you must close them yourself.
  *
  * @example
  * const listen = { host: "127.0.0.1", port: 0 };

@@ -99,13 +99,14 @@ export async function call<T extends Value = Value>(
   throw outcome.error;
 }
 
-/** Runs a command like `call`, but takes options, and returns the outcome instead of throwing. */
+/** Runs a command like `call`, but takes options, and returns the outcome instead of throwing a `CallError`. */
 export function tryCall<T extends Value = Value>(
   replica: Replica,
   words: readonly [name: string, ...Word[]],
   { timeoutMs, stale, bytes = false, user, session }: TryCallOptions = {},
 ): Promise<CallOutcome<T>> {
   assertRunning(replica);
+  assertWords(words);
   const name = words[0].toUpperCase();
   if (replica.commands.get(words[0].toLowerCase())?.flags.includes("connection") === true) {
     const message = `${name} was refused: it needs a connection that outlives the call; use TXN`;
@@ -146,6 +147,18 @@ export function tryCall<T extends Value = Value>(
       options,
     );
   });
+}
+
+const isWord = (word: unknown): boolean =>
+  word instanceof Uint8Array || ["string", "number", "bigint"].includes(typeof word);
+
+/** Throws for a value that would otherwise be stored as the text `undefined` or `[object Object]`. */
+function assertWords(words: readonly Word[]): void {
+  if (!Array.isArray(words) || typeof words[0] !== "string")
+    throw new TypeError('the command has no name; write call(replica, "GET", key) or tryCall(replica, ["GET", key])');
+  const wrong = words.findIndex((word) => !isWord(word));
+  if (wrong !== -1)
+    throw new TypeError(`argument ${wrong} of ${words[0]} is not a string, a number or a Uint8Array; convert it first`);
 }
 
 function bytesOfWord(word: Word): Uint8Array {

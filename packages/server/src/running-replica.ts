@@ -12,8 +12,10 @@ export interface RunningReplica extends ReplicaApi {
 
 /** Throws unless a replica that an application has passed is a real one, and not an imitation of the stable interface. */
 export function assertRunning(replica: Replica): asserts replica is RunningReplica {
-  if (!("connections" in replica && replica.connections instanceof SharedByConnections))
-    throw new TypeError("the argument is not a replica; pass one from createReplica or createLocalCluster");
+  if (!((replica as Partial<RunningReplica> | undefined)?.connections instanceof SharedByConnections))
+    throw new TypeError(
+      "the first argument is not a replica; pass the result of await createReplica(…), or of cluster.replica(index)",
+    );
 }
 
 /**

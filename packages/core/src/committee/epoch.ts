@@ -26,14 +26,14 @@ export interface EpochMember extends Member {
   readonly directory: string;
 }
 
-/** The members and the fault bounds of a cluster between two changes of the members. */
+/** The members, the fault bounds and the window of a cluster. Each change of them begins a new epoch. */
 export interface Epoch {
   /** The number of the epoch, from 0. */
   readonly epoch: number;
   /** The last commit of the previous epoch; 0 in epoch 0. */
   readonly start: CommitIndex;
   readonly fault: FaultBounds;
-  /** The number of open rounds (`Committee.window`). */
+  /** The number of open rounds. A number above 1 is a preview (docs/regions.md). */
   readonly window: Round;
   /** The members of the epoch, sorted by member number. A member's position in this list is its author index. */
   readonly members: readonly EpochMember[];

@@ -136,11 +136,13 @@ export interface ApplicationModule {
   readonly families: readonly unknown[];
 }
 
-const isModule = ({ families }: ApplicationModule): boolean =>
-  Array.isArray(families) && families.every((family) => Array.isArray(family?.commands));
+const isModule = (module: ApplicationModule | undefined): boolean =>
+  Array.isArray(module?.families) && module.families.every((family) => Array.isArray(family?.commands));
 
 /** Throws a `ConfigurationError` unless each value that an application has passed as a module has families of commands. */
 export function assertModules(modules: readonly ApplicationModule[]): asserts modules is readonly Module[] {
+  if (!Array.isArray(modules))
+    throw new ConfigurationError("the option modules is not an array", ["pass [module] for a single module"]);
   const wrong = modules.findIndex((module) => !isModule(module));
   if (wrong !== -1)
     throw new ConfigurationError(`entry ${wrong} of the option modules is not a module`, [

@@ -14,6 +14,7 @@ import {
   type RedisServerOptions,
   type Replica,
   type ServerOptions,
+  tryCall,
 } from "../../src/index.ts";
 
 it("each stable option of a server is a setting of that server", () => {
@@ -41,8 +42,8 @@ it("call and openServers refuse an object that only has the stable members of a 
     stopped,
     close,
   };
-  await expect(call(copy, "PING")).rejects.toThrow("the argument is not a replica");
-  expect(() => openServers(copy, {})).toThrow("the argument is not a replica");
+  await expect(call(copy, "PING")).rejects.toThrow("the first argument is not a replica");
+  expect(() => openServers(copy, {})).toThrow("the first argument is not a replica");
   expect(await call(real, "PING")).toBe("PONG");
 });
 
@@ -50,4 +51,22 @@ it("a cluster refuses an entry of the option modules that is not a module", asyn
   const starting = createLocalCluster({ modules: [{ name: "tickets", families: ["sell"] }] });
   await expect(starting).rejects.toThrow(ConfigurationError);
   await expect(starting).rejects.toThrow("entry 0 of the option modules is not a module");
+});
+
+it("a cluster says what is wrong with the option modules if an entry is undefined, or if it is no array", async () => {
+  await expect(createLocalCluster({ modules: [undefined!] })).rejects.toThrow("entry 0 of the option modules is not");
+  await expect(createLocalCluster({ modules: {} as never })).rejects.toThrow("the option modules is not an array");
+});
+
+it("call refuses a missing replica, a missing name and an argument that is no word, and stores nothing", async () => {
+  const cluster = await createLocalCluster({ replicas: 1, durability: "memory" });
+  atEnd(() => cluster.close());
+  const replica = cluster.replica(0);
+  for (const wrong of [undefined, null, "GET", cluster])
+    await expect(call(wrong as never, "PING")).rejects.toThrow("the first argument is not a replica");
+  await expect(call(replica, ["GET", "a"] as never)).rejects.toThrow("the command has no name");
+  expect(() => tryCall(replica, "PING" as never)).toThrow("the command has no name");
+  for (const wrong of [undefined, null, { a: 1 }, ["b"]])
+    await expect(call(replica, "SET", "a", wrong as never)).rejects.toThrow("argument 2 of SET is not a string");
+  expect(await call(replica, "EXISTS", "a")).toBe(0);
 });
