@@ -154,7 +154,7 @@ const isWord = (word: unknown): boolean =>
 
 /** Throws for a value that would otherwise be stored as the text `undefined` or `[object Object]`. */
 function assertWords(words: readonly Word[]): void {
-  if (!Array.isArray(words) || typeof words[0] !== "string")
+  if (!Array.isArray(words) || !isWord(words[0]))
     throw new TypeError('the command has no name; write call(replica, "GET", key) or tryCall(replica, ["GET", key])');
   const wrong = words.findIndex((word) => !isWord(word));
   if (wrong !== -1)
