@@ -7,6 +7,8 @@ import type { SubscriptionKind } from "../module/subscribers/totals.ts";
 
 /** The capacity of a bucket. It is large, because all subscribers of a failed replica subscribe again at once. */
 const SAVED_MS = 60_000;
+/** The further steps that only switches may use, so that new subscriptions of a tenant do not end its existing ones. */
+const RESERVED_MS = 60_000;
 
 /** The steps with which reports add a subscription and remove it again. Its end cannot be refused, so its start pays for both. */
 export const stepsOfSubscription = (kind: SubscriptionKind, name: ByteString): number =>
@@ -22,9 +24,9 @@ export class ReportQuotas {
   /** By tenant, the time in microseconds at which the bucket is full again, and the rate for which that holds. */
   readonly #buckets = new Map<number, { readonly fullAt: number; readonly perSecond: number }>();
 
-  /** Whether new subscriptions must wait. */
-  isUsedUp(quota: ReportQuota): boolean {
-    return hasTokensAt(this.#fullAt(quota), SAVED_MS) > performance.now();
+  /** Whether no steps are left for a subscription. `isSwitch` says that a proxy restores it. */
+  isUsedUp(quota: ReportQuota, isSwitch: boolean): boolean {
+    return hasTokensAt(this.#fullAt(quota), SAVED_MS + (isSwitch ? RESERVED_MS : 0)) > performance.now();
   }
 
   charge(quota: ReportQuota, steps: number): void {

@@ -29,7 +29,7 @@ export const DEFAULT_REQUEST_LIMITS: RequestLimits = {
 const UNTRUSTED_WORDS_MAX = 10;
 const UNTRUSTED_BULK_BYTES_MAX = 16_384;
 
-/** The estimated memory overhead, in bytes, of each parsed word of an incomplete request. */
+/** The estimated memory overhead, in bytes, of each parsed word. */
 const WORD_BYTES = 128;
 /**
  * The length above which a bulk string that arrives in several pieces is collected in a buffer of its own. Otherwise the parser
@@ -54,6 +54,10 @@ const NO_BYTES: Uint8Array = new Uint8Array();
 const NEGATIVE = -1;
 const INCOMPLETE = -2;
 const INVALID = -3;
+
+/** Estimates the memory of a parsed request. */
+export const bytesOfRequest = (words: readonly Uint8Array[]): number =>
+  words.reduce((sum, { length }) => sum + WORD_BYTES + length, 0);
 
 export class RequestParser {
   /** Whether the client may send large requests. That is the case if it has signed in, or if the server does not require that. */
