@@ -64,6 +64,11 @@ it("reports of subscribers are limited by their size, and leave the candidate it
   expect(written(5, reportOf(40_000))).toBe(3);
 });
 
+it("reports of subscribers are limited by their number of names, even if these are short", () => {
+  const { written } = memberWith();
+  expect(written(5, `SUBSCRIBERS.REPORT paris a 1 0${" channel x 1".repeat(256)}`)).toBeLessThan(30);
+});
+
 it("observers have no such limit without stake, or outside signed-command mode", () => {
   for (const options of [{ areMembersSelected: false }, { signedCommands: 0 }])
     expect(memberWith(options).written(5)).toBe(100);

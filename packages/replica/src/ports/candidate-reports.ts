@@ -17,11 +17,13 @@ const REPORT_BYTES_MAX = 1024;
 const BURST = 8;
 const INTERVAL_MS: Millis = 500;
 /**
- * The rate limit for reports of subscribers: 100 small ones a second, or about three full ones. A server confirms a subscription
+ * The rate limit for reports of subscribers: 100 small ones a second, or two to seven full ones. A server confirms a subscription
  * without its report if no report is applied for a second, so a full one must cost much less than that.
  */
 const SUBSCRIBER_REPORT_MS: Millis = 10;
 const SUBSCRIBER_BYTES_PER_MS = 128;
+/** Each name takes three words, and costs each member up to 110 steps, however short it is. */
+const SUBSCRIBER_WORDS_PER_MS = 6;
 
 /** A server repeats a report after this refusal. After an error reply, it would also make the report smaller. */
 const OVERLOADED: Outcome = { kind: "refused", reason: "overloaded" };
@@ -48,8 +50,8 @@ export class CandidateReports {
     if (user !== "" || replica.areMembersSelected !== true || !hasSignedCommands(replica)) return undefined;
     // `forwardingRefusal` has checked that the report names its sender.
     if (isSubscriberReport(words) && this.#hasUsers(byteString(words[1]!))) {
-      const costMs = SUBSCRIBER_REPORT_MS + payloadBytes(words) / SUBSCRIBER_BYTES_PER_MS;
-      return this.#take(this.#ofSubscribers, from, costMs) ? undefined : OVERLOADED;
+      const sizeMs = payloadBytes(words) / SUBSCRIBER_BYTES_PER_MS + words.length / SUBSCRIBER_WORDS_PER_MS;
+      return this.#take(this.#ofSubscribers, from, SUBSCRIBER_REPORT_MS + sizeMs) ? undefined : OVERLOADED;
     }
     const isReport =
       payloadBytes(words) <= REPORT_BYTES_MAX &&
