@@ -13,7 +13,7 @@ Context {C : Committee}.
 
 (** * The direct rule: rules 6 and 36 *)
 
-(* Whether x names the block `target`, or one of the next `depth` blocks of its chain: `Dag.#voteForChain`. *)
+(* Whether x names the block `target`, or one of the next `depth` blocks of its chain: `Dag.#voteForChains`. *)
 Fixpoint leadsTo V target depth x :=
   same x target ||
   match depth with 0 => false | S d => test (get V x) (fun b => leadsTo V target d (previous b, memberOf (author b))) end.
