@@ -96,6 +96,7 @@ describe("a member with thousands of commits to apply", () => {
     const dag = { members: 1, top: COMMITS, bytes: COMMITS * COMMIT_BYTES };
     const core = {
       ...{ commits, dag, committer: { point: pointAt(0) }, rules: DEFAULT_RULES, backpressure: new Backpressure() },
+      committee: { window: 1 },
       applied: (count: number) => commits.splice(0, count),
       trim: () => (dag.bytes = commits.length * COMMIT_BYTES),
     };

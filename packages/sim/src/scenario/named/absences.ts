@@ -193,12 +193,12 @@ const abandonedCopy = defineScenario({
   ],
 });
 
-/** The rounds are short, because a window raises the number of missed rounds from which a member counts as returning. */
+/** The rounds are short, so that the member misses enough commits. It still misses less than half of this window's `gcDepth`. */
 const inWindow = (scenario: Scenario): Scenario => ({
   ...scenario,
   name: `${scenario.name}-in-window`,
   about: `${scenario.about}, with a window`,
-  window: 8,
+  window: 16,
   tuning: { ...scenario.tuning, roundMs: 1 },
 });
 
