@@ -2,7 +2,8 @@
 // failed servers. It does no I/O itself, so that the simulator runs it too.
 //
 // One report is under way at a time. It has the current numbers of the names that have changed, and is repeated until it is applied.
-// The tenants take turns in filling it.
+// The tenants take turns in filling it. A report without an answer is repeated with the same numbers, so that the answer to any
+// attempt counts. Otherwise no report would end while commits take longer than the time between two attempts.
 import type { MemberNumber, Millis } from "@quorate/core";
 import { ByteMap, ByteSet, type ByteString, type Reply, tenantOfName } from "@quorate/machine";
 import { KINDS, type SubscriptionKind } from "../module/subscribers/totals.ts";
@@ -42,6 +43,9 @@ interface Pending {
   readonly change: number;
 }
 
+/** The keys of a report, with their numbers. */
+type Report = readonly (readonly [Key, number])[];
+
 interface Waiter {
   readonly change: number;
   readonly since: Millis;
@@ -74,6 +78,8 @@ export class SubscriberReports {
   #number = 0;
   #base = 0;
   #state: "idle" | "scheduled" | "sent" | "closed" = "idle";
+  /** The report that is under way in the state `sent`, and the time of its last attempt. */
+  #sent: Report = [];
   #sentAt: Millis = 0;
   #appliedAt: Millis = Number.NEGATIVE_INFINITY;
   #needsRenewal = false;
@@ -128,7 +134,7 @@ export class SubscriberReports {
   /** Answers a doubt of the own share. Call it every second. */
   check(): void {
     const ports = this.#ports;
-    if (this.#state === "sent" && ports.now() - this.#sentAt >= ANSWER_MS) this.#retry();
+    if (this.#state === "sent" && ports.now() - this.#sentAt >= ANSWER_MS) this.#submit(this.#sent);
     const self = ports.self();
     const own = readShares(ports).find(({ replica, series }) => replica === self.number && series === this.series);
     const isTrusted = own?.isDoubted === false && own.number >= this.#base && self.observer === "";
@@ -175,19 +181,23 @@ export class SubscriberReports {
     if (this.#batch.length === 0) this.#fillBatch();
     this.#state = this.#batch.length > 0 || this.#needsRenewal ? "sent" : "idle";
     if (this.#state === "idle") return;
+    this.#sent = this.#batch.slice(0, this.#namesMax).map(({ key }) => [key, this.#counts.get(key) ?? 0]);
+    this.#submit(this.#sent);
+  }
+
+  #submit(sent: Report): void {
     const ports = this.#ports;
     const number = ++this.#number;
     this.series ||= ports.newSeries();
     this.#sentAt = ports.now();
     const words = ["SUBSCRIBERS.REPORT", ports.self().observer, this.series, String(number), String(this.#base)];
-    const sent = this.#batch.slice(0, this.#namesMax).map(({ key }) => [key, this.#counts.get(key) ?? 0] as const);
     for (const [key, count] of sent) {
       words.push(KINDS[key.charCodeAt(0)]!, key.slice(1), String(count));
       if (count > 0) this.#reported.add(key);
     }
     ports.submit(words, (reply) => {
-      if (this.#state !== "sent" || number !== this.#number) return;
-      if (reply?.kind === "simple") return this.#applied(sent);
+      if (this.#state !== "sent" || sent !== this.#sent) return;
+      if (reply?.kind === "simple") return this.#applied(sent, number);
       // A share that refuses even one name is full of numbers that wait for their removal.
       const isFull = reply !== undefined && this.#namesMax === 1 && this.#base > 0;
       if (reply?.kind === "null" || isFull) this.#abandonSeries();
@@ -216,10 +226,10 @@ export class SubscriberReports {
     }
   }
 
-  #applied(sent: readonly (readonly [Key, number])[]): void {
+  #applied(sent: Report, number: number): void {
     for (const [key, count] of sent) if (count === 0) this.#reported.delete(key);
     this.#batch = this.#batch.slice(sent.length);
-    this.#base = this.#number;
+    this.#base = number;
     this.#appliedAt = this.#ports.now();
     this.#needsRenewal = false;
     this.#retryMs = RETRY_MS_MIN;

@@ -152,8 +152,8 @@ interface Layout {
   readonly hasServer?: (member: MemberNumber) => boolean;
 }
 
-/** Starts the servers, their clients and the checks. */
-function startSubscribers(run: ScenarioRun, { quietAt = NEVER, hasServer = () => true }: Layout = {}): void {
+/** Starts the servers, their clients and the checks. Returns the growing list of the servers. */
+function startSubscribers(run: ScenarioRun, { quietAt = NEVER, hasServer = () => true }: Layout = {}): Server[] {
   const rng = run.world.rng.fork("subscribers");
   const servers: Server[] = [];
   const serverOf = (member: MemberNumber) => servers.find((each) => each.isRunning && each.replica.self === member);
@@ -213,6 +213,7 @@ function startSubscribers(run: ScenarioRun, { quietAt = NEVER, hasServer = () =>
     run.after(SAMPLE_MS, sample);
   }
   sample();
+  return servers;
 }
 
 const at = (ms: Millis, fault: Fault): TimedFault => ({ at: ms, fault });
@@ -285,6 +286,31 @@ export const subscribersAtOneMember: Scenario = withFaults({
   script: (run) => startSubscribers(run, { hasServer: (member) => member === 0 && run.now < 24_000 }),
 });
 
+const subscribersInSlowCluster = defineScenario({
+  name: "subscribers-in-slow-cluster",
+  about: "the numbers of subscribers become true although each report is repeated before its reply arrives",
+  workload: NO_CLIENTS,
+  window: 16,
+  delays: { kind: "constant", ms: 1050 },
+  noticeMs: [10_000, 10_000],
+  chaosMs: [41_000, 41_000],
+  script(run) {
+    const servers = startSubscribers(run, { quietAt: 10_000 });
+    run.after(40_000, () => {
+      const open = servers.flatMap(({ subscriptions }) => subscriptions.filter(({ hasEnded }) => !hasEnded));
+      const counts = listOf(query(run.replicas[0]!, ["PUBSUB", "NUMSUB", ...CHANNELS])!);
+      const isWrong = (name: string, at: number): boolean =>
+        Number(counts[2 * at + 1]) !== open.filter(({ channel }) => channel === name).length;
+      run.note("subscriptions", open.length);
+      run.note("wrong numbers", CHANNELS.filter(isWrong).length);
+    });
+  },
+  check: (run) => [
+    ...expectNote(run, "subscriptions", { least: 10 }),
+    ...expectNote(run, "wrong numbers", { most: 0 }),
+  ],
+});
+
 const idle = (name: string, about: string, layout: Layout = {}): Scenario =>
   defineScenario({
     name,
@@ -306,6 +332,7 @@ export const SUBSCRIBERS: readonly Scenario[] = [
   subscribersInSnapshots,
   subscribersInChanges,
   subscribersAtOneMember,
+  subscribersInSlowCluster,
   idle("idle-subscribers", "subscribers that change nothing cause no commit, and still count"),
   idle("idle-subscribers-at-one-member", "idle subscribers cause no commit if only one member runs a Redis server", {
     hasServer: (member) => member === 0,
