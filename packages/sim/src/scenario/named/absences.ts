@@ -202,6 +202,13 @@ const inWindow = (scenario: Scenario): Scenario => ({
   tuning: { ...scenario.tuning, roundMs: 1 },
 });
 
+const earlyVoteAmidKeepAlives: Scenario = {
+  ...earlyVote,
+  name: "early-vote-amid-keep-alives",
+  about: "a keep-alive arrives directly after the last blocks that a returning member has missed",
+  tuning: { ...earlyVote.tuning, keepAliveMs: 0.2 },
+};
+
 export const ABSENCES: readonly Scenario[] = [
   shortAbsence,
   shortByzantineAbsence,
@@ -214,4 +221,5 @@ export const ABSENCES: readonly Scenario[] = [
   earlyVoteAtUpgrade,
   inWindow(earlyVote),
   inWindow(earlyVoteAtEpochEnd),
+  inWindow(earlyVoteAmidKeepAlives),
 ];
