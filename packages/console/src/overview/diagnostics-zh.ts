@@ -80,7 +80,10 @@ export function inChinese({ amount = 0, kind, members = [], wait }: Diagnostic, 
       `虽然已连接到法定多数，却没有任何提交；最早未决定的是第 ${undecidedRound} 轮`,
       "在其他成员上运行 explain，因为只有它们能看到单向中断的连接；然后检查网络",
     ],
-    "applying-behind": [`${self} 有 ${amount} 次已决定的提交尚未应用`, "查找耗时很长的命令，并检查存放状态的磁盘"],
+    "applying-behind": [
+      `${self} 有 ${amount} 次已决定的提交尚未应用`,
+      `如果 ${self} 此前停机或断网，请等待；否则查找耗时很长的命令，并检查存放状态的磁盘`,
+    ],
     "log-time-ahead": [
       `日志时间比时钟快 ${duration(amount)}：多数时钟曾经偏快，或者现在偏慢`,
       "用 NTP 或 chrony 校正时钟，并查明原因；键和锁可能在时间跳变时提前过期",

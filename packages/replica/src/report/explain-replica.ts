@@ -147,7 +147,7 @@ function explainApplying({ status }: ExplainInput): readonly Diagnostic[] {
       members: [status.replica.name],
       amount: behind,
       what: `${status.replica.name} has ${behind} decided commits that are not applied yet`,
-      todo: "look for commands that take long, and check the disk of the state",
+      todo: `wait, if ${status.replica.name} was down or cut off before; otherwise look for commands that take long, and check the disk of the state`,
     },
   ];
 }

@@ -71,6 +71,11 @@ describe("explainReport for any status", () => {
     expect([isBehind(1, 64), isBehind(16, 64), isBehind(16, 512)]).toEqual([true, false, true]);
   });
 
+  it("names an absence as the first cause of commits that wait to be applied", () => {
+    const { diagnostics } = explainReport({ status: status({ appliedIndex: 1, commitIndex: 1000 }) });
+    expect(diagnostics.find(({ kind }) => kind === "applying-behind")?.todo).toMatch(/^wait, if \w+ was down/);
+  });
+
   it("reports for ten minutes that a client was closed because of an overload", () => {
     const [input] = fc.sample(anyInput, 1);
     const after = (agoMs: number) =>
