@@ -193,14 +193,21 @@ const abandonedCopy = defineScenario({
   ],
 });
 
-/** The rounds are short, because a window raises the number of missed rounds from which a member counts as returning. */
+/** The rounds are short, so that the member misses enough commits. It still misses less than half of this window's `gcDepth`. */
 const inWindow = (scenario: Scenario): Scenario => ({
   ...scenario,
   name: `${scenario.name}-in-window`,
   about: `${scenario.about}, with a window`,
-  window: 8,
+  window: 16,
   tuning: { ...scenario.tuning, roundMs: 1 },
 });
+
+const earlyVoteAmidKeepAlives: Scenario = {
+  ...earlyVote,
+  name: "early-vote-amid-keep-alives",
+  about: "a keep-alive arrives directly after the last blocks that a returning member has missed",
+  tuning: { ...earlyVote.tuning, keepAliveMs: 0.2 },
+};
 
 export const ABSENCES: readonly Scenario[] = [
   shortAbsence,
@@ -214,4 +221,5 @@ export const ABSENCES: readonly Scenario[] = [
   earlyVoteAtUpgrade,
   inWindow(earlyVote),
   inWindow(earlyVoteAtEpochEnd),
+  inWindow(earlyVoteAmidKeepAlives),
 ];
