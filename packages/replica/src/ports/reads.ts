@@ -1,8 +1,10 @@
 // Linearizable reads of clients, until they are answered from the state.
 //
-// The engine releases reads in the order of their arrival. One connection can send a thousand slow reads in one batch, so after a
-// slow read, the later reads of its connection wait behind those of all other connections. The reads of a connection keep their
-// order: the connection could not send a reply before the earlier ones, so the replies would fill the heap.
+// The reads of a connection run in their order, even if a later read barrier ends before an earlier one. Otherwise a later read could
+// see an older state. The connection also could not send its reply before the earlier ones, so the replies would fill the heap.
+//
+// One connection can send a thousand slow reads in one batch, so after a slow read, the later reads of its connection wait behind
+// those of all other connections.
 //
 // A user can open many connections. So after a user's turn, the reads of all its connections wait behind those of other users.
 
@@ -64,6 +66,8 @@ export class Reads {
    * passed their read barrier in the meantime.
    */
   readonly #waiting = new Map<ReadOrigin, ClientRead[]>();
+  /** The reads of each connection, from the oldest one whose read barrier has not ended. */
+  readonly #inBarriers = new WeakMap<ReadOrigin, ClientRead[]>();
   readonly #userTurns = new Map<string, UserTurn>();
   /** The number of reads that have no answer yet. */
   size = 0;
@@ -81,7 +85,28 @@ export class Reads {
     const { clock, runtime } = this.#options;
     const now = clock.monotonic();
     if (this.size++ === 0) this.#movedAt = now;
-    runtime.read(new ClientRead(this, words, user, answer, now, origin));
+    const read = new ClientRead(this, words, user, answer, now, origin);
+    if (origin !== undefined && this.#inBarriers.get(origin)?.push(read) === undefined)
+      this.#inBarriers.set(origin, [read]);
+    runtime.read(read);
+  }
+
+  /** Continues with a read whose barrier has passed or failed, unless an earlier read of its connection still waits for its own. */
+  endBarrier(read: ClientRead, hasPassed: boolean): void {
+    const { origin } = read;
+    const reads = origin === undefined ? [read] : this.#inBarriers.get(origin)!;
+    read.hasPassed = hasPassed;
+    if (reads[0] !== read) return;
+    while (reads[0]?.hasPassed !== undefined) {
+      const next = reads.shift()!;
+      // A barrier can fail while the state is not readable, so the reads that have waited for it are refused too.
+      if (!hasPassed || !next.hasPassed) this.finish(next);
+      else {
+        // The engine limits the time of a turn, but not that of this loop.
+        if (next !== read) this.#endTurn(origin);
+        this.#run(next);
+      }
+    }
   }
 
   /**
@@ -102,7 +127,7 @@ export class Reads {
     return outcome;
   }
 
-  run(read: ClientRead): void {
+  #run(read: ClientRead): void {
     const { clock, failed, runtime } = this.#options;
     const { origin } = read;
     // The time is set before the read waits, so that one commit serves all reads behind an overdue read.
@@ -186,7 +211,7 @@ export class Reads {
         const until = clock.monotonic() + TURN_MS;
         for (const read of reads) {
           if (clock.monotonic() >= until) this.#endTurn(origin);
-          this.run(read);
+          this.#run(read);
         }
       },
       fail: () => {
@@ -250,6 +275,8 @@ class ClientRead implements Read {
    * the meantime, and make it wait again.
    */
   wall: Millis = Number.POSITIVE_INFINITY;
+  /** Whether the read barrier has passed or failed. Undefined while it waits. */
+  hasPassed: boolean | undefined;
 
   constructor(
     reads: Reads,
@@ -268,10 +295,10 @@ class ClientRead implements Read {
   }
 
   ready(): void {
-    this.#reads.run(this);
+    this.#reads.endBarrier(this, true);
   }
 
   fail(): void {
-    this.#reads.finish(this);
+    this.#reads.endBarrier(this, false);
   }
 }

@@ -1,6 +1,7 @@
 import type { Read } from "@quorate/engine";
 import { byteString, bytesOf, OK } from "@quorate/machine";
 import { Driver } from "@quorate/test-kit/driver";
+import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Reads, type ReadsOptions } from "../../src/ports/reads.ts";
 
@@ -36,6 +37,49 @@ it("the later reads of a connection wait for one that has found a deadline", () 
   reads.applied();
   for (const read of queue.splice(0)) read.ready();
   expect(answered).toEqual(["c", "a", "b"]);
+});
+
+it("the reads of a connection run in their order and after their own barriers, however the barriers end", () => {
+  const sent = fc.record({ connection: fc.nat(2), fails: fc.nat(9).map((n) => n === 0), isSlow: fc.boolean() });
+  fc.assert(
+    fc.property(fc.array(sent, { maxLength: 20 }), fc.infiniteStream(fc.nat()), (all, choices) => {
+      const queue: Read[] = [];
+      const passed = new Set<Read>();
+      const answered: number[][] = [[], [], []];
+      let now = 0;
+      const query = ([at]: readonly Uint8Array[]) => {
+        expect(passed).toContain(barriers[at![0]!]);
+        if (all[at![0]!]!.isSlow) now += 15;
+        return { reply: OK };
+      };
+      const reads = new Reads({
+        machine: { query },
+        runtime: { read: (read: Read) => queue.push(read), time: 0 },
+        clock: { monotonic: () => now },
+        gate: { acceptedCount: 0 },
+        observer: { read() {} },
+        refusal: () => ({ kind: "refused" }),
+        reports: { check() {} },
+      } as unknown as ReadsOptions);
+      const origins = answered.map(() => ({ isClosed: false }));
+      for (const [at, { connection }] of all.entries()) {
+        const answer = ({ kind }: { kind: string }) => kind === "reply" && answered[connection]!.push(at);
+        reads.add([Uint8Array.of(at)], answer, "", origins[connection]);
+      }
+      const barriers = [...queue];
+      while (queue.length > 0) {
+        const [read] = queue.splice(choices.next().value % queue.length, 1);
+        if (all[barriers.indexOf(read!)]?.fails) read!.fail();
+        else {
+          passed.add(read!);
+          read!.ready();
+        }
+      }
+      expect(reads.size).toBe(0);
+      for (const own of answered) expect(own).toEqual(own.toSorted((a, b) => a - b));
+      if (!all.some(({ fails }) => fails)) expect(answered.flat()).toHaveLength(all.length);
+    }),
+  );
 });
 
 it("another user reads after a few large replies, even if their queries take no time", () => {
