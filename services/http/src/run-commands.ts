@@ -33,6 +33,7 @@ export interface MeasuredCommand extends FinishedCommand {
  * time to confirm that the expired command was not applied.
  */
 const EXPIRY_MARGIN_MS = 1000;
+const CLIENT_GONE = "the client disconnected before the answer";
 
 /** Runs the commands in order. Resolves when all of them have finished. */
 export async function runCommands(
@@ -50,28 +51,36 @@ export async function runCommands(
     withinMs === undefined ? limits.deadlineMs : withinMs + EXPIRY_MARGIN_MS,
   );
   return await new Promise((resolve, reject) => {
-    const finished: MeasuredCommand[] = [];
+    let finished: MeasuredCommand[] | undefined = [];
     let replyBytesTotal = 0;
     const onBroken = (): void => connection.close();
     const audit = auditTo(logger, { server: "http", remote: exchange.request.socket.remoteAddress });
     const connection = new Connection({ replica, access, audit, deadlineMs, onBroken, onDefect: reject });
     connection.signedIn = signIn;
+    // The replica can keep the callbacks of waiting commands after the end of the request, when no account counts their replies.
+    const fail = (error: Error): void => {
+      finished = undefined;
+      reject(error);
+    };
     const onClientGone = (): void => {
+      fail(new ClientGone(CLIENT_GONE));
       connection.close();
-      reject(new ClientGone("the client disconnected before the answer"));
     };
     response.once("close", onClientGone);
     for (const { words, options } of commands) {
       const numbered = options.session !== undefined;
       const onReply = (reply: Reply, _: Ending, index: number): void => {
+        // The event `close` comes only after the running turn of the event loop, which can answer thousands of commands.
+        if (exchange.client.isClosed) return fail(new ClientGone(CLIENT_GONE));
+        if (finished === undefined) return;
         const bytes = replyBytes(reply, limits.responseBytesMax);
         finished.push({ reply, bytes, index, numbered });
         replyBytesTotal += bytes;
         exchange.reserveMemory(replyBytesTotal);
-        if (replyBytesTotal > limits.responseBytesMax) reject(repliesTooLarge(exchange, commands));
+        if (replyBytesTotal > limits.responseBytesMax) fail(repliesTooLarge(exchange, commands));
         else if (finished.length < commands.length) return;
+        else resolve(finished);
         response.off("close", onClientGone);
-        resolve(finished);
         // The connection is still delivering this reply; close it afterwards.
         queueMicrotask(() => connection.close());
       };

@@ -1,4 +1,4 @@
-import { byteString, bytesOf, EXPIRED, POSTPONED } from "@quorate/machine";
+import { byteString, bytesOf, EXPIRED, NULL, POSTPONED } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
 import { Driver, encoded } from "@quorate/test-kit/driver";
 import fc from "fast-check";
@@ -190,4 +190,31 @@ it("the commands that wait for a full queue have a memory limit, and a stop refu
     resubmissions.submit(submission, (outcome) => reasons.push(outcome.kind === "refused" && outcome.reason));
   resubmissions.refuse("stopping");
   expect(reasons).toEqual([...Array(2).fill("overloaded"), ...Array(10).fill("stopping")]);
+});
+
+it("a postponed command whose client has gone is submitted again only if it writes", async () => {
+  const sent: string[] = [];
+  const resubmissions = new Resubmissions({
+    send({ words }, answer) {
+      sent.push(byteString(words[0]!));
+      queueMicrotask(() => answer({ kind: "reply", reply: NULL, index: 1, block: undefined }));
+    },
+    now: () => 0,
+    pausedMs: () => 0,
+    after: () => expect.unreachable(),
+    bytesMax: BYTES_MAX,
+  });
+  const requests = {
+    abandonedRead: { reply: NULL, writes: false },
+    awaitedRead: { reply: undefined, writes: false },
+    abandonedWrite: { reply: NULL, writes: true },
+  };
+  const outcomes = Object.entries(requests).map(
+    ([name, request]) =>
+      new Promise<Outcome>((answer) =>
+        resubmissions.postponed({ words: [bytesOf(name)], user: "", notAfter: 0, request }, answer, 0),
+      ),
+  );
+  expect((await Promise.all(outcomes)).map(({ kind }) => kind)).toEqual(["refused", "reply", "reply"]);
+  expect(sent.slice(1)).toEqual(["awaitedRead", "abandonedWrite"]);
 });

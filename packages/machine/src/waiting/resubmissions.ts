@@ -60,6 +60,9 @@ const RESUMPTION: Submission = { words: [bytesOf(RESUME)], user: "", notAfter: N
 
 const bytesHeldBy = ({ words }: Submission): number => WAITING_BYTES + heldBytes(words);
 
+/** Whether a command only reads, and its client waits no longer. Each replica would compute its reply in vain. */
+const isAbandonedRead = ({ request }: Submission): boolean => request?.writes === false && request.reply !== undefined;
+
 export class Resubmissions {
   readonly #options: ResubmissionOptions;
   /**
@@ -232,8 +235,10 @@ export class Resubmissions {
     while (this.#sentCount < this.#held.length) {
       const waiting = this.#held[this.#sentCount++]!;
       this.#heldBytes -= bytesHeldBy(waiting.submission);
-      if (this.#trySend(this.#extended(waiting), waiting.answer)) continue;
-      if (now - this.#options.pausedMs(now - waiting.since) >= waiting.refusedAt) waiting.answer(OVERLOADED);
+      const isWanted = !isAbandonedRead(waiting.submission);
+      if (isWanted && this.#trySend(this.#extended(waiting), waiting.answer)) continue;
+      if (!isWanted || now - this.#options.pausedMs(now - waiting.since) >= waiting.refusedAt)
+        waiting.answer(OVERLOADED);
       else {
         this.#heldBytes += bytesHeldBy(waiting.submission);
         this.#held.splice(0, this.#sentCount - 1);

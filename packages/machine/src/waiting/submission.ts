@@ -12,8 +12,11 @@ export interface Submission {
    * busy with large commands or a backlog. Default: 0.
    */
   readonly pauseMsMax?: Millis;
-  /** The client's request. Once it has a reply, such as the error of a time-out, the replica no longer extends `notAfter`. */
-  readonly request?: { readonly reply: Reply | undefined } | undefined;
+  /**
+   * The client's request. Once it has a reply, such as the error of a time-out, the replica no longer extends `notAfter`. If `writes`
+   * is false, the replica then also does not submit the command again.
+   */
+  readonly request?: { readonly reply: Reply | undefined; readonly writes?: boolean } | undefined;
   /**
    * An object that identifies the sender of the command, usually its connection. If the state machine postpones commands, those
    * of the same origin keep their order, but those of different origins may overtake each other.

@@ -1,4 +1,4 @@
-// One member of a cluster from `quorate init --secure`, with the heap of the Helm chart, all servers, and a ledger.
+// One member of a cluster from `quorate init --secure`, with all servers and a ledger. By default it has the heap of the Helm chart.
 import { once } from "node:events";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -7,7 +7,6 @@ import { endProcess, freePorts, LOADER, startProcess, temporaryDirectory, waitUn
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import { ask, Dialer, HOST, head, MIB, PASSWORD, type Ports, times } from "./wire.ts";
 
-const HEAP_MIB = 1024;
 const START_MS = 180_000;
 const PROBE = ["--expose-gc", "--import", new URL("../soak/heap-probe.mjs", import.meta.url).href];
 
@@ -35,17 +34,17 @@ export interface RunningLoad {
   stop(): Promise<void>;
 }
 
-export async function startLoadedReplica(members: number, keys: number): Promise<LoadedReplica> {
+export async function startLoadedReplica(members: number, keys: number, heapMib = 1024): Promise<LoadedReplica> {
   const cwd = temporaryDirectory("overload");
   const free = await freePorts(4 * members);
   const ports = times(members, (at): Ports => {
     const first = free[4 * at]!;
     return { peers: first, redis: first + 1, http: first + 2, etcd: first + 3 };
   });
-  const quorate = (await quorateCommand()).toSpliced(1, 0, `--max-old-space-size=${HEAP_MIB}`);
+  const quorate = (await quorateCommand()).toSpliced(1, 0, `--max-old-space-size=${heapMib}`);
   writeFileSync(join(cwd, "ledger.json"), JSON.stringify({ chainId: 4711 }));
   const list = ports.map(({ peers }, at) => `r${at}=${HOST}:${peers}`).join();
-  const init = `init --members ${list} --dir cluster --secure --etcd --ledger ledger.json --heap-mib ${HEAP_MIB}`;
+  const init = `init --members ${list} --dir cluster --secure --etcd --ledger ledger.json --heap-mib ${heapMib}`;
   await once(startProcess([...quorate, ...init.split(" ")], { cwd, stdio: ["ignore", "ignore", "inherit"] }), "exit");
   let log = "";
   const children = ports.map((own, at) => {

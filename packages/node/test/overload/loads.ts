@@ -197,6 +197,9 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
     cpuSeconds: 25,
   }),
   "resp/user/large-replies": () => crowd(50, respUser, notReading(repeat(command("GET", "large"), 1000))),
+  // Reads behind a write go through the log, so one commit answers them together.
+  "resp/user/logged-replies": () =>
+    crowd(100, respUser, notReading(join(command("SET", "a", "1"), repeat(command("GET", "large"), 1000)))),
   "resp/user/scripts": () =>
     crowd(
       50,
@@ -223,6 +226,17 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
       http,
       notReading(post("/v1/commands", "web", { commands: Array(100).fill({ words: ["GET", "large"] }) })),
     ),
+  "http/user/logged-replies": () => {
+    const commands = [{ words: ["SET", "a", "1"] }, ...Array(100).fill({ words: ["GET", "large"] })];
+    return crowd(50, http, notReading(post("/v1/commands", "web", { commands })));
+  },
+  "ws/user/logged-replies": () => {
+    const [write, read] = [
+      ["SET", "a", "1"],
+      ["GET", "large"],
+    ].map((words) => (id: number) => wsJson({ id, kind: "command", words }));
+    return crowd(100, wsUser, notReading(join(write!(0), ...times(200, (at) => read!(at + 1)))));
+  },
   "ws/user/pings": () =>
     crowd(1, wsUser, async (socket) => {
       await send(socket.pause(), repeat(wsFrame(0x89, "x".repeat(125)), 500), 100);

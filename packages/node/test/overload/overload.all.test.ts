@@ -15,7 +15,9 @@ const CONNECT_MS = 3000;
 /** Connections are accepted in their order, so a new client waits for the handshakes of this load. */
 const DELAYS_HANDSHAKES = "resp/accident/reconnects";
 const MEMBERS = scaled({ small: 1, all: 1, long: 3 });
-const NAMES = Object.keys(LOADS);
+/** These loads delay other users for seconds, because the log has no turns by user (SECURITY.md). */
+const LOGGED = Object.keys(LOADS).filter((name) => name.endsWith("/logged-replies"));
+const NAMES = Object.keys(LOADS).filter((name) => !LOGGED.includes(name));
 const SAMPLE = {
   singly: { names: ["resp/accident/write-then-read"], keys: 0 },
   together: {
@@ -108,6 +110,13 @@ describe.runIf(process.platform === "linux")("a replica", () => {
     const atPeak = (name: string) => async (): Promise<void> => expectCounted(name, before, await replica.keptMemory());
     for (const name of NAMES.filter((each) => each.includes("/remains-")))
       await runLoad(name, replica, { atPeak: atPeak(name) });
+  });
+
+  it.each(LOGGED)("survives %s with the smallest heap", async (name) => {
+    const replica = await startLoadedReplica(MEMBERS, 0, 512);
+    await runLoad(name, replica);
+    await repeatFailed(() => visit(name, replica));
+    expect(replica.memoryMib()).toBeLessThan(1024);
   });
 
   it("survives loads on all ports at once", { timeout: 3_600_000 }, async () => {

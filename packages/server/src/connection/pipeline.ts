@@ -20,6 +20,7 @@ import {
   databasePrefix,
   isRejected,
   isTenant,
+  NULL,
   payloadBytes,
   type Reply,
   type TableEntry,
@@ -97,6 +98,16 @@ export interface PipelineOptions {
 
 const failed = (text: string): Reply => ({ kind: "error", text });
 
+/**
+ * Returns the reply of a command, and leaves a small one in its place. The replica can keep an answered command as long as others
+ * that were submitted with it still wait, and no account counts its reply then.
+ */
+function takeReply(entry: Entry): Reply {
+  const reply = entry.reply!;
+  entry.reply = NULL;
+  return reply;
+}
+
 export class Pipeline implements HandlerPipeline {
   readonly queue: EntryQueue = new EntryQueue();
   handlers: readonly ConnectionHandler[] = [];
@@ -171,7 +182,7 @@ export class Pipeline implements HandlerPipeline {
     clearTimeout(this.#resting);
     for (const entry of this.queue.empty()) {
       if (entry.reply === undefined) this.#settleUnanswered(entry, "the connection ended");
-      entry.answer(entry.reply!, entry.ending, entry.index);
+      entry.answer(takeReply(entry), entry.ending, entry.index);
     }
   }
 
@@ -523,7 +534,7 @@ export class Pipeline implements HandlerPipeline {
     this.queue.shift();
     if (entry.index !== 0) this.lastIndex = entry.index;
     try {
-      entry.answer(entry.reply, entry.ending, entry.index, entry.work);
+      entry.answer(takeReply(entry), entry.ending, entry.index, entry.work);
     } catch (error) {
       this.#options.onDefect(error);
       this.#options.onBroken("an answer could not be sent");
