@@ -1,9 +1,12 @@
 // Commands that the server runs itself. The limits of the state machine do not cover them.
 
+import { subscribe, unsubscribe } from "node:diagnostics_channel";
+import type { Socket } from "node:net";
 import { SILENT } from "@quorate/server";
-import { waitUntil } from "@quorate/test-kit";
+import { atEnd, waitUntil } from "@quorate/test-kit";
 import { FEW_STEPS } from "@quorate/test-kit/driver";
-import { describe, expect, it } from "vitest";
+import { describe, expect, it, vi } from "vitest";
+import { RedisClient } from "../../src/server/redis-client.ts";
 import { SERVER_COMMANDS } from "../../src/server/router.ts";
 import { openTestServer } from "./open-server.ts";
 
@@ -90,4 +93,26 @@ it("a replica refuses to wait for too many keys until other waits end", async ()
   for (const key of ["a0", "b0"]) await second.run("RPUSH", key, "x");
   await first.reply();
   expect(await second.run("BLPOP", ...keys("b"), "0")).toBe('["b0" "x"]');
+});
+
+it("a server keeps no replies that a commit makes between the reset of a connection and its event `close`", async () => {
+  const { connect, replica } = await openTestServer();
+  const sockets: Socket[] = [];
+  const accepted = (message: unknown): void => void sockets.push((message as { socket: Socket }).socket);
+  subscribe("net.server.socket", accepted);
+  atEnd(() => void unsubscribe("net.server.socket", accepted));
+  const unsent = vi.spyOn(RedisClient.prototype, "unsentBytes", "get");
+  atEnd(() => unsent.mockRestore());
+  const client = await connect();
+  await client.run("SET", "large", "x".repeat(100_000));
+  const served = unsent.mock.contexts[0] as RedisClient;
+  replica.hold();
+  client.send(["SET", "a", "1"], ...times(20, () => ["GET", "large"]));
+  await waitUntil(() => served.connection.pendingCount === 21);
+  // The reset, the commit and the check follow each other in one phase of the event loop.
+  setImmediate(() => sockets[0]!.destroy());
+  replica.release();
+  await new Promise((resolve) => setImmediate(resolve));
+  expect(served.connection).toMatchObject({ isClosed: false, pendingCount: 0 });
+  expect(served.unsentBytes).toBe(0);
 });
