@@ -63,7 +63,10 @@ async function sendAnswers(exchange: Exchange, finished: MeasuredCommand[]): Pro
     if (writer.bytes === bytesBefore) continue;
     exchange.reserveMemory(replyBytes + writer.bytes);
     if (!client.hasTime()) await client.nextTurn();
-    if (client.isClosed) return;
+    if (!client.isClosed) continue;
+    // Commands that the replica still keeps can refer to this list.
+    finished.length = 0;
+    return;
   }
   writer.add("]}");
   const body = writer.end();
