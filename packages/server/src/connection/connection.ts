@@ -28,6 +28,9 @@ export interface ConnectionLimits {
   readonly pendingBytesMax: number;
 }
 
+/** The measured memory of the objects and callbacks with which a command waits in a replica, in addition to its words. */
+const PENDING_BYTES = 640;
+
 export const DEFAULT_CONNECTION_LIMITS: ConnectionLimits = { pendingMax: 1024, pendingBytesMax: 1024 * 1024 };
 
 export const DEFAULT_DEADLINE_MS = 10_000;
@@ -179,7 +182,7 @@ export class Connection {
    * commands.
    */
   get heldBytes(): number {
-    let bytes = this.pendingBytes;
+    let bytes = this.pendingBytes + PENDING_BYTES * this.pendingCount;
     for (const handler of this.handlers) bytes += handler.heldBytes;
     return bytes;
   }
