@@ -35,7 +35,7 @@ export function fill<Value>(compute: () => Value): Filled<Value> {
   unit?.check();
   const tally = new Tally(unit?.host ?? NO_LIMITS, FILL_OPS, unit?.bytesLeft ?? ALLOCATION_MAX);
   isFilling = true;
-  let value: Value | undefined = undefined;
+  let value: Value | undefined;
   let isFailed: boolean = true;
   try {
     value = compute();

@@ -71,7 +71,7 @@ export async function runCommands(
       const numbered = options.session !== undefined;
       const onReply = (reply: Reply, _: Ending, index: number): void => {
         // The event `close` comes only after the running turn of the event loop, which can answer thousands of commands.
-        if (exchange.client.isClosed) return fail(new ClientGone(CLIENT_GONE));
+        if (finished !== undefined && exchange.client.isClosed) fail(new ClientGone(CLIENT_GONE));
         if (finished === undefined) return;
         const bytes = replyBytes(reply, limits.responseBytesMax);
         finished.push({ reply, bytes, index, numbered });

@@ -23,7 +23,7 @@ it("clients of the proxy notice no freeze, stop or kill of their replica", async
   const counts: number[] = [];
   const loops: Promise<void>[] = [];
   let isOver: boolean = false;
-  let failure: unknown = undefined;
+  let failure: unknown;
   atEnd(() => void (isOver = true));
   const work = async (at: number): Promise<void> => {
     const producer = await RespClient.connect(port!);

@@ -108,7 +108,7 @@ export class Dump {
     const { size } = fstatSync(file);
     let owner: string = "";
     let supply: bigint = 0n;
-    let named: Hex | undefined = undefined;
+    let named: Hex | undefined;
     const add = (fields: Fields): void => {
       this.#lines.add(fields.join(" "));
       progress("reading", json.position, size);

@@ -157,7 +157,7 @@ function searchOptions(
   const canStore = name === "GEORADIUS" || name === "GEORADIUSBYMEMBER";
   let { centre, size, unit = 1, target } = given;
   let source: "member" | "position" | undefined;
-  let order: SearchOptions["order"] = undefined;
+  let order: SearchOptions["order"];
   let count: number = 0;
   let any = false;
   let withDistance = false;
