@@ -138,10 +138,12 @@ it.runIf(process.platform === "linux")(
     const client = await connect(0);
     const probe = await connect(0);
     const loop = (count: number): string[] => script(`for i = 1, ${count} do local a = i % 7.5 end return 1`);
+    // On a fast machine, a script within the default limit ends before `stopInsideCommand` can notice it.
+    expect(await client.run("SETTING.SET", "step-limit", "20000000")).toBe("OK");
     await besideOtherClients(async () => {
       // The first script of a replica is slow even if it is short, and would be mistaken for the long command.
       expect(await client.run(...loop(1e6))).toBe(":1");
-      const reply = client.run(...loop(3e7));
+      const reply = client.run(...loop(1.2e8));
       await stopInsideCommand(probe, reply, 12_000);
       expect(await reply).toBe(":1");
     });
