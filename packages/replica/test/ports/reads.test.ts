@@ -5,6 +5,19 @@ import fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Reads, type ReadsOptions } from "../../src/ports/reads.ts";
 
+/** Creates `Reads` on a fake engine, which adds each read to `queue`, so that the test decides when its barrier ends. */
+function readsOn(queue: Read[], options: object): Reads {
+  return new Reads({
+    runtime: { read: (read: Read) => queue.push(read), time: 0 },
+    clock: { monotonic: () => 0 },
+    gate: { acceptedCount: 0 },
+    observer: { read() {} },
+    reports: { check() {} },
+    refusal: () => ({ kind: "refused" }),
+    ...options,
+  } as unknown as ReadsOptions);
+}
+
 it("a stale read is answered when the log has passed an expiry in a commit that is not applied yet", () => {
   const driver = new Driver({ time: 1000 });
   driver.run("SET", "a", "1", "PX", "100");
@@ -20,14 +33,10 @@ it("the later reads of a connection wait for one that has found a deadline", () 
   driver.run("SET", "a", "1", "PX", "100");
   const queue: Read[] = [];
   const answered: string[] = [];
-  const reads = new Reads({
+  const reads = readsOn(queue, {
     machine: driver.machine,
     runtime: { read: (read: Read) => queue.push(read), time: 2000, advanceTime() {} },
-    clock: { monotonic: () => 0 },
-    gate: { acceptedCount: 0 },
-    observer: { read() {} },
-    reports: { check() {} },
-  } as unknown as ReadsOptions);
+  });
   const origin = { isClosed: false };
   for (const key of ["a", "b"]) reads.add(["GET", key].map(bytesOf), () => answered.push(key), "", origin);
   reads.add(["GET", "c"].map(bytesOf), () => answered.push("c"), "", { isClosed: false });
@@ -52,15 +61,7 @@ it("the reads of a connection run in their order and after their own barriers, h
         if (all[at![0]!]!.isSlow) now += 15;
         return { reply: OK };
       };
-      const reads = new Reads({
-        machine: { query },
-        runtime: { read: (read: Read) => queue.push(read), time: 0 },
-        clock: { monotonic: () => now },
-        gate: { acceptedCount: 0 },
-        observer: { read() {} },
-        refusal: () => ({ kind: "refused" }),
-        reports: { check() {} },
-      } as unknown as ReadsOptions);
+      const reads = readsOn(queue, { machine: { query }, clock: { monotonic: () => now } });
       const origins = answered.map(() => ({ isClosed: false }));
       for (const [at, { connection }] of all.entries()) {
         const answer = ({ kind }: { kind: string }) => kind === "reply" && answered[connection]!.push(at);
@@ -86,14 +87,7 @@ it("another user reads after a few large replies, even if their queries take no 
   const queue: Read[] = [];
   const answered: string[] = [];
   const reply = { kind: "bulk", value: "x".repeat(2 ** 20) };
-  const reads = new Reads({
-    machine: { query: () => ({ reply }) },
-    runtime: { read: (read: Read) => queue.push(read), time: 0 },
-    clock: { monotonic: () => 0 },
-    gate: { acceptedCount: 0 },
-    observer: { read() {} },
-    reports: { check() {} },
-  } as unknown as ReadsOptions);
+  const reads = readsOn(queue, { machine: { query: () => ({ reply }) } });
   for (const user of [...Array(100).fill("eve"), "ann"])
     reads.add([], () => answered.push(user), user, { isClosed: false });
   for (const read of queue) read.ready();
@@ -116,14 +110,7 @@ it.each([
     now += readMs;
     return { reply: OK };
   };
-  const reads = new Reads({
-    machine: { query },
-    runtime: { read: (read: Read) => queue.push(read), time: 0 },
-    clock: { monotonic: () => now },
-    gate,
-    observer: { read() {} },
-    reports: { check() {} },
-  } as unknown as ReadsOptions);
+  const reads = readsOn(queue, { machine: { query }, clock: { monotonic: () => now }, gate });
   for (let at = 0; at < 2; at++) reads.add([], () => {}, "eve", { isClosed: false });
   for (; queue.length > 0; now++) {
     for (const read of queue.splice(0)) read.ready();
@@ -148,15 +135,7 @@ describe("a connection with many slow reads", () => {
       if (ran.at(-1)!.startsWith("slow")) now += 1000;
       return { reply: OK };
     };
-    const reads = new Reads({
-      machine: { query },
-      runtime: { read: (read: Read) => queue.push(read), time: 0 },
-      clock: { monotonic: () => now },
-      gate: { acceptedCount: 0 },
-      observer: { read() {} },
-      reports: { check() {} },
-      refusal: () => ({ kind: "refused" }),
-    } as unknown as ReadsOptions);
+    const reads = readsOn(queue, { machine: { query }, clock: { monotonic: () => now } });
     const origin = { isClosed: false };
     const add = (key: string, from = origin): void =>
       reads.add([bytesOf(key)], ({ kind }) => answers.push(kind), "", from);
