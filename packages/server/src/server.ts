@@ -7,7 +7,7 @@ import { printAddress } from "./address.ts";
 import type { ServerTls } from "./certificates.ts";
 import type { RunningReplica } from "./running-replica.ts";
 
-/** A server that accepts clients for a replica. If an option of the replica has opened it, it closes when the replica stops. */
+/** A server that accepts clients for a replica. A stopping replica closes the servers that its options have opened. */
 export interface ListeningServer {
   /** The name of the service to which this server belongs. */
   readonly name: string;

@@ -12,7 +12,7 @@ export interface EncryptionKey {
   readonly id: string;
 }
 
-/** The secrets of the keys. They are no members of `EncryptionKey`, because that type is stable. */
+/** The secrets of the keys. They are not members of `EncryptionKey`, because that type is stable. */
 const secrets = new WeakMap<EncryptionKey, Uint8Array>();
 
 const derive = (secret: Uint8Array, purpose: string): Buffer =>

@@ -102,7 +102,7 @@ export class Reads {
       // A barrier can fail while the state is not readable, so the reads that have waited for it are refused too.
       if (!hasPassed || !next.hasPassed) this.finish(next);
       else {
-        // The engine limits the time of a turn, but not that of this loop.
+        // No time limit covers this loop, so the reads that have waited run in a later turn of their connection.
         if (next !== read) this.#endTurn(origin);
         this.#run(next);
       }
