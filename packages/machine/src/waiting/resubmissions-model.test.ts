@@ -50,6 +50,8 @@ class Model {
   readonly #origins = [0, 1, 2].map(() => ({ lastApplied: -1 }));
   readonly #heldMax: number;
   readonly #pausedMs: number;
+  /** The commands belong to this many users in turn, also within one origin. */
+  readonly #userCount: number;
   room = 100;
   hasQuorum = true;
   #now = 0;
@@ -61,14 +63,16 @@ class Model {
   /** The only reason besides an overload with which a command may be refused now. */
   #refusal: string | undefined;
 
-  constructor(heldMax: number, pausedMs: number) {
+  constructor(heldMax: number, pausedMs: number, batchSize: number, userCount: number) {
     this.#heldMax = heldMax;
+    this.#userCount = userCount;
     this.#pausedMs = pausedMs;
     this.resubmissions = new Resubmissions({
       send: (submission, answer) => this.#send(submission, answer),
       now: () => this.#now,
       pausedMs: () => pausedMs,
       after: (delay, run) => void this.#timers.push({ at: this.#now + delay, run }),
+      batchSize,
       bytesMax: heldMax * COMMAND_BYTES,
     });
   }
@@ -111,7 +115,7 @@ class Model {
     let isSubmitting = true;
     const submission = {
       words: WORDS,
-      user: "",
+      user: String(number % this.#userCount),
       notAfter: 0,
       pauseMsMax: PAUSE_MS_MAX,
       mayRide: number % 2 === 0,
@@ -132,7 +136,8 @@ class Model {
       if (repeats && this.#refusal === undefined) this.submit(originAt, false);
     });
     isSubmitting = false;
-    if (command.state === "held") expect(held).toBeLessThanOrEqual(this.#heldMax);
+    // The limit applies to the user with the most, and to the others together. The last command of each may exceed it.
+    if (command.state === "held") expect(held).toBeLessThan(Math.min(2, this.#userCount) * (this.#heldMax + 1));
   }
 
   /** Commits the oldest command of the log. While the machine is postponing, it postpones each command that is not dropped. */
@@ -205,9 +210,15 @@ class Model {
 
 it("each command is answered once, applied in the order of its origin, and refused only for a true reason", () => {
   const steps = fc.array(STEP, { maxLength: 60, size: "max" });
+  const settings = fc.tuple(
+    fc.constantFrom(2, 100),
+    fc.constantFrom(0, 1000),
+    fc.constantFrom(1, 2, 100),
+    fc.constantFrom(1, 2, 3),
+  );
   fc.assert(
-    fc.property(steps, fc.constantFrom(2, 100), fc.constantFrom(0, 1000), (all, heldMax, pausedMs) => {
-      const model = new Model(heldMax, pausedMs);
+    fc.property(steps, settings, (all, chosen) => {
+      const model = new Model(...chosen);
       for (const step of all) {
         if (step.kind === "stop") return model.stop();
         if (step.kind === "submit") model.submit(step.origin, step.repeats);

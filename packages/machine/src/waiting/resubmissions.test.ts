@@ -10,7 +10,7 @@ const BYTES_MAX = 1_000_000;
 const SCRIPT = "for i = 1, tonumber(ARGV[2]) do end return redis.call('RPUSH', KEYS[1], ARGV[1])";
 
 /** Creates a fake replica that accepts up to `room` uncommitted commands, and commits them when the test calls `commit`. */
-function replicaWith(room: number) {
+function replicaWith(room: number, batchSize = 100) {
   const driver = new Driver({ config: { stepsPerCommit: 2000 } });
   const log: { submission: Submission; answer(outcome: Outcome): void }[] = [];
   const clock = { now: 0 };
@@ -20,6 +20,7 @@ function replicaWith(room: number) {
     now: () => clock.now,
     pausedMs: () => 4000,
     after: (delay, run) => setTimeout(run, delay),
+    batchSize,
     bytesMax: BYTES_MAX,
   });
   /**
@@ -46,14 +47,14 @@ function replicaWith(room: number) {
       }
     }
   };
-  const origins = [{}, {}, {}];
+  const origins = Array.from({ length: 30 }, () => ({}));
   const outcomes: { origin: number; outcome?: Outcome }[] = [];
-  const submit = (origin: number, isLarge: boolean): void => {
+  const submit = (origin: number, isLarge: boolean, user = ""): void => {
     const slot: (typeof outcomes)[number] = { origin };
     const words = ["EVAL", SCRIPT, "1", `list${origin}`, String(outcomes.push(slot)), isLarge ? "50000" : "0"].map(
       bytesOf,
     );
-    resubmissions.submit({ words, user: "", notAfter: 0, pauseMsMax: 10_000, origin: origins[origin] }, (outcome) => {
+    resubmissions.submit({ words, user, notAfter: 0, pauseMsMax: 10_000, origin: origins[origin] }, (outcome) => {
       expect(slot.outcome).toBeUndefined();
       slot.outcome = outcome;
     });
@@ -145,6 +146,37 @@ it("a pipeline of large commands delays the command of another origin by one of 
   expect(outcomes.flatMap(({ origin, outcome }) => (outcome === undefined ? [] : origin))).toEqual([0, 0, 1]);
 });
 
+it("a backlog of large commands passes through the log in batches, and small ones soon leave together", () => {
+  const { commit, log, resubmissions, submit } = replicaWith(1000, 4);
+  for (let count = 0; count < 110; count++) submit(0, count < 10);
+  const lengths: number[] = [];
+  for (commit(1000); log.length > 0; commit(1000)) lengths.push(log.length);
+  // Each batch but the last is followed by RESUME.
+  expect(lengths).toEqual([1, ...Array(9).fill(5), 9, 17, 33, 41]);
+  expect(resubmissions.isWaiting).toBe(false);
+});
+
+it("the backlog of a user with many origins delays the command of another user by one batch", () => {
+  const { commit, outcomes, submit } = replicaWith(1000, 4);
+  for (let count = 0; count < 200; count++) submit(1 + (count % 20), true);
+  for (let count = 0; count < 2; count++) commit(1000);
+  submit(0, false, "other");
+  for (let count = 0; count < 2; count++) commit(1000);
+  expect(outcomes.at(-1)!.outcome).toMatchObject({ kind: "reply" });
+});
+
+it("the user with the most waiting commands leaves room for the others", () => {
+  const { resubmissions } = replicaWith(0);
+  const admitted = (user: string): number => {
+    let count = 12;
+    for (let left = count; left > 0; left--)
+      resubmissions.submit({ words: [new Uint8Array(BYTES_MAX / 10)], user, notAfter: 0 }, () => count--);
+    return count;
+  };
+  expect(["first", "second", "third"].map(admitted)).toEqual([10, 10, 0]);
+  resubmissions.refuse("stopping");
+});
+
 it("pauses extend the time of a postponed command up to its limit", () => {
   const { commit, log, submit } = replicaWith(100);
   for (let count = 0; count < 5; count++) submit(0, true);
@@ -202,6 +234,7 @@ it("a postponed command whose client has gone is submitted again only if it writ
     now: () => 0,
     pausedMs: () => 0,
     after: () => expect.unreachable(),
+    batchSize: 100,
     bytesMax: BYTES_MAX,
   });
   const requests = {

@@ -6,8 +6,11 @@
 //
 // After the first postponed command, the machine postpones all commands of this replica until its `RESUME`. So the replica
 // submits `RESUME`, and holds new commands back. When `RESUME` has its reply, all earlier commands have theirs, and the replica
-// submits the postponed commands and the new ones. Origins that have caused a postponement come last, so that they cannot delay
-// the other origins with a series of large commands.
+// submits the postponed commands and the new ones. Users and origins that have caused a postponement come last, so that they cannot
+// delay the others with a series of large commands.
+//
+// The replica submits the waiting commands in batches, each followed by `RESUME`. If a commit has room for only a few of them, a
+// long backlog would otherwise pass through the log again for each commit, and all other commands would wait behind it.
 //
 // A command in the log can expire while the replica runs a large command, although its client still waits. The expired command is
 // submitted again in the same way, with more time. But the machine does not hold later commands back for it. So if a later
@@ -33,8 +36,13 @@ export interface ResubmissionOptions {
   pausedMs(withinMs: Millis): Millis;
   /** Calls `run` once, after a delay. */
   after(delay: Millis, run: () => void): void;
-  /** The total size of the waiting commands above which a new command is refused. */
+  /**
+   * The size of the waiting commands above which a new command is refused. It applies once to the user with the most, and once to
+   * all others together, so that the backlog of one user does not lock the others out.
+   */
   readonly bytesMax: number;
+  /** The number of commands in the first batch after a postponement. Each batch that causes none doubles it. */
+  readonly batchSize: number;
 }
 
 interface Waiting {
@@ -88,13 +96,21 @@ export class Resubmissions {
   /** The number of commands at the start of the waiting list `#held` that were already sent or refused. */
   #sentCount = 0;
   #heldBytes = 0;
+  readonly #heldBytesByUser = new Map<string, number>();
   /**
    * Records which senders (`origin`) have caused the state machine to start postponing commands. These occasions are numbered,
    * and the map has the number of each sender's last one. The waiting commands are submitted again in the order of their senders'
    * numbers, so the sender that caused the latest postponement goes last.
    */
   readonly #causes = new WeakMap<object, number>();
+  /** The same for users, which can have many origins. It ranks before `#causes`, and is forgotten when no command waits. */
+  readonly #userCauses = new Map<string, number>();
   #postponements = 0;
+  /** Whether the machine has postponed a command since the last `RESUME`. */
+  #hasCause = false;
+  #batchSize = 0;
+  /** The number of commands that the current batch can still take. There are no batches while only the engine's queue is full. */
+  #batchRoom = Infinity;
   /** The number of the timer that may still proceed. Raising it cancels that timer. */
   #timer = 0;
 
@@ -117,7 +133,7 @@ export class Resubmissions {
   submit(submission: Submission, answer: Answer): void {
     const isIdle = this.#state === "idle";
     if (isIdle && this.#trySend(submission, answer)) return;
-    if (this.#heldBytes > this.#options.bytesMax) {
+    if (this.#isFullFor(submission.user)) {
       answer(OVERLOADED);
       return;
     }
@@ -129,7 +145,11 @@ export class Resubmissions {
   }
 
   postponed(submission: Submission, answer: Answer, since: Millis): void {
-    if (!this.#isCollecting) this.#causes.set(submission.origin ?? this, ++this.#postponements);
+    if (!this.#hasCause) {
+      this.#hasCause = true;
+      this.#causes.set(submission.origin ?? this, ++this.#postponements);
+      this.#userCauses.set(submission.user, this.#postponements);
+    }
     this.#collect({ submission, answer, since, refusedAt: Infinity });
   }
 
@@ -184,13 +204,36 @@ export class Resubmissions {
   /** Refuses all commands that wait to be submitted. None of them was applied. */
   refuse(reason: RefusalReason): void {
     this.#timer++;
-    this.#state = "idle";
+    this.#becomeIdle();
     for (const { answer } of this.#takeAll()) answer({ kind: "refused", reason });
+  }
+
+  #becomeIdle(): void {
+    this.#state = "idle";
+    this.#batchSize = 0;
+    this.#batchRoom = Infinity;
+    this.#userCauses.clear();
+  }
+
+  #isFullFor(user: string): boolean {
+    const { bytesMax } = this.#options;
+    if (this.#heldBytes <= bytesMax) return false;
+    let most = 0;
+    for (const bytes of this.#heldBytesByUser.values()) most = Math.max(most, bytes);
+    return (this.#heldBytesByUser.get(user) ?? 0) > bytesMax || this.#heldBytes - most > bytesMax;
   }
 
   #hold(waiting: Waiting): void {
     this.#held.push(waiting);
-    this.#heldBytes += bytesHeldBy(waiting.submission);
+    this.#count(waiting, 1);
+  }
+
+  #count({ submission }: Waiting, sign: 1 | -1): void {
+    const bytes = sign * bytesHeldBy(submission);
+    const own = (this.#heldBytesByUser.get(submission.user) ?? 0) + bytes;
+    this.#heldBytes += bytes;
+    if (own === 0) this.#heldBytesByUser.delete(submission.user);
+    else this.#heldBytesByUser.set(submission.user, own);
   }
 
   #takeAll(): readonly Waiting[] {
@@ -200,7 +243,26 @@ export class Resubmissions {
     this.#held = [];
     this.#sentCount = 0;
     this.#heldBytes = 0;
+    this.#heldBytesByUser.clear();
+    this.#hasCause = false;
     return all;
+  }
+
+  /** Sorts commands so that those who caused the latest postponements come last. The commands of an origin keep their order. */
+  #ranked(all: readonly Waiting[]): readonly Waiting[] {
+    const queues = new Map<object, Waiting[]>();
+    for (const waiting of all) {
+      const origin = waiting.submission.origin ?? this;
+      if (queues.get(origin)?.push(waiting) === undefined) queues.set(origin, [waiting]);
+    }
+    return [...queues]
+      .map(([origin, queue]) => ({
+        queue,
+        userCause: this.#userCauses.get(queue[0]!.submission.user) ?? 0,
+        cause: this.#causes.get(origin) ?? 0,
+      }))
+      .sort((a, b) => a.userCause - b.userCause || a.cause - b.cause)
+      .flatMap(({ queue }) => queue);
   }
 
   #proceed(): void {
@@ -220,34 +282,45 @@ export class Resubmissions {
     this.#state = "resuming";
     const isSent = this.#trySend(RESUMPTION, (outcome) => {
       if (outcome.kind !== "reply") return this.refuse(outcome.kind === "refused" ? outcome.reason : "recovering");
-      const rank = ({ submission }: Waiting): number => this.#causes.get(submission.origin ?? this) ?? 0;
-      for (const waiting of this.#takeAll().toSorted((a, b) => rank(a) - rank(b))) this.#hold(waiting);
-      this.#state = "sending";
-      this.#proceed();
+      this.#startBatch();
     });
     if (!isSent) this.#state = "postponing";
     return isSent;
+  }
+
+  #startBatch(): void {
+    this.#batchSize = Math.max(this.#options.batchSize, this.#hasCause ? 0 : 2 * this.#batchSize);
+    this.#batchRoom = this.#batchSize;
+    const all = this.#takeAll();
+    // No account counts the reads of a closed connection, so they must not wait for their batch.
+    const abandoned = all.filter(({ submission }) => isAbandonedRead(submission));
+    for (const waiting of this.#ranked(all)) if (!isAbandonedRead(waiting.submission)) this.#hold(waiting);
+    this.#state = "sending";
+    this.#proceed();
+    for (const { answer } of abandoned) answer(OVERLOADED);
   }
 
   #sendWaiting(): boolean {
     const now = this.#options.now();
     // The answer to a refused command may submit new ones, or stop the replica.
     while (this.#sentCount < this.#held.length) {
+      if (this.#batchRoom <= 0) {
+        this.awaitSent();
+        return true;
+      }
       const waiting = this.#held[this.#sentCount++]!;
-      this.#heldBytes -= bytesHeldBy(waiting.submission);
-      const isWanted = !isAbandonedRead(waiting.submission);
-      if (isWanted && this.#trySend(this.#extended(waiting), waiting.answer)) continue;
-      if (!isWanted || now - this.#options.pausedMs(now - waiting.since) >= waiting.refusedAt)
-        waiting.answer(OVERLOADED);
+      this.#count(waiting, -1);
+      if (this.#trySend(this.#extended(waiting), waiting.answer)) this.#batchRoom--;
+      else if (now - this.#options.pausedMs(now - waiting.since) >= waiting.refusedAt) waiting.answer(OVERLOADED);
       else {
-        this.#heldBytes += bytesHeldBy(waiting.submission);
+        this.#count(waiting, 1);
         this.#held.splice(0, this.#sentCount - 1);
         this.#sentCount = 0;
         return false;
       }
     }
     this.#takeAll();
-    this.#state = "idle";
+    this.#becomeIdle();
     return true;
   }
 

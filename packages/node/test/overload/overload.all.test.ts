@@ -15,9 +15,8 @@ const CONNECT_MS = 3000;
 /** Connections are accepted in their order, so a new client waits for the handshakes of this load. */
 const DELAYS_HANDSHAKES = "resp/accident/reconnects";
 const MEMBERS = scaled({ small: 1, all: 1, long: 3 });
-/** These loads delay other users for seconds, because the log has no turns by user (SECURITY.md). */
-const LOGGED = Object.keys(LOADS).filter((name) => name.endsWith("/logged-replies"));
-const NAMES = Object.keys(LOADS).filter((name) => !LOGGED.includes(name));
+const NAMES = Object.keys(LOADS);
+const LOGGED = NAMES.filter((name) => name.endsWith("/logged-replies"));
 const SAMPLE = {
   singly: { names: ["resp/accident/write-then-read"], keys: 0 },
   together: {

@@ -45,6 +45,8 @@ type CommitListener = Parameters<ObservedState["onCommit"]>[0];
 
 /** The limit for the commands that wait to be submitted. It is small, so that simulated runs reach it. */
 const WAITING_BYTES_MAX = 32 * 1024;
+/** The first batch of postponed commands is small for the same reason. */
+const BATCH_SIZE = 2;
 
 /** The name of the connection that all forwarded commands share. No session has this id. */
 const FORWARDED = "forwarded";
@@ -71,6 +73,7 @@ export class Server implements ObservedState {
       // Work takes no virtual time. So no command gets more time, and an expired command is not submitted again.
       pausedMs: () => 0,
       after: options.after,
+      batchSize: BATCH_SIZE,
       bytesMax: WAITING_BYTES_MAX,
     });
   }
