@@ -60,7 +60,8 @@ describe.each([
     expect(Number((await ask(client, "MEMORY", "USAGE", "k0")).value) / value.length).toBeCloseTo(1.1, 0);
     const full = await infoOf(client);
     expect(Number(full["used_memory"]) / limit).toBeCloseTo(1, 1);
-    expect(Number(full["mem_fragmentation_ratio"] ?? 1)).toBeLessThan(2);
+    // Redis takes this ratio from a periodic sample, which can be older than the writes.
+    await expect.poll(async () => Number((await infoOf(client))["mem_fragmentation_ratio"] ?? 1)).toBeLessThan(2);
     expect(Number(full["total_system_memory"])).toBeGreaterThan(limit);
     expect(Number(full["total_system_memory"])).toBeLessThanOrEqual(totalmem());
     const stats = itemsOf(await ask(client, "MEMORY", "STATS")).map((item) => item.value);
