@@ -11,7 +11,9 @@ const WAITING_BYTES_MAX = HELD_BYTES_MAX / 4;
 /** A batch of this many small commands passes through the log in about the time of a full commit. */
 const BATCH_SIZE = 1024;
 
-export function createResubmissions(options: Omit<ResubmissionOptions, "after" | "batchSize" | "bytesMax">): Resubmissions {
+export function createResubmissions(
+  options: Omit<ResubmissionOptions, "after" | "batchSize" | "bytesMax">,
+): Resubmissions {
   return new Resubmissions({
     ...options,
     after: (delay, run) => setTimeout(run, delay).unref(),

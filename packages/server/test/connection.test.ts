@@ -1,10 +1,11 @@
-import { bytesOf, CommandError } from "@quorate/machine";
+import { bytesOf, CommandError, type Reply } from "@quorate/machine";
 import { scaled, waitUntil } from "@quorate/test-kit";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { OPEN } from "../../../services/redis/test/server/open-server.ts";
 import type { Access } from "../src/access/access.ts";
+import type { GatedClient } from "../src/gate/gated-client.ts";
 import type { Outcome } from "../src/replica-api.ts";
 import { connect, ManualReplica, replied, words } from "./connect.ts";
 
@@ -14,16 +15,24 @@ describe("Connection", () => {
   it("submits and answers all commands in order, whatever the order of the replies", () => {
     const step = fc.oneof(
       fc.constantFrom("write" as const, "read" as const, "local" as const),
+      // Whether a blocking command of another client is in the log.
+      fc.boolean(),
       fc.record({ settle: fc.nat(), how: fc.constantFrom("reply", "reply", "reply", "refuse") }),
     );
     fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const manual = new ManualReplica(createSoloReplica());
-        const { connection, answers, answer } = connect(manual.replica);
+        let heldBytes = 0;
+        const client = { hold: (bytes: number): void => void (heldBytes += bytes) } as GatedClient;
+        const { connection, answers, answer } = connect(manual.replica, { client });
+        let isWoken = false;
+        Object.defineProperty(connection.handlers[0], "hasOpenWrites", { get: () => isWoken });
         let count = 0;
+        let madeCount = 0;
         const sent: string[] = [];
         for (const one of steps) {
-          if (typeof one === "object") {
+          if (typeof one === "boolean") isWoken = one;
+          else if (typeof one === "object") {
             const waiting = manual.open;
             const chosen = waiting[one.settle % Math.max(1, waiting.length)];
             if (chosen === undefined) continue;
@@ -34,18 +43,24 @@ describe("Connection", () => {
             const name = one === "write" ? `SET ${count++} x` : one === "read" ? `GET ${count++}` : `local ${count++}`;
             sent.push(name);
             const before = manual.open.length;
-            if (one === "local") connection.local(() => ({ kind: "simple", text: name }), answer);
+            const make = (): Reply => {
+              madeCount++;
+              return { kind: "simple", text: name };
+            };
+            if (one === "local") connection.local(make, answer);
             else connection.run(words(name), answer);
             // A write waits for earlier reads. A read behind an unanswered write goes through the log.
             const unsent = sent.filter((other) => !other.startsWith("local")).length - manual.sent.length;
             if (one === "write" && unsent === 0) expect(manual.open.some(({ way }) => way === "read")).toBe(false);
             if (one === "read" && unsent === 0 && manual.open.length > before) {
               const hasOpenWrites = manual.open.some((other) => other.way === "log" && isWrite(other.name));
-              expect(manual.sent.at(-1)!.way).toBe(hasOpenWrites ? "log" : "read");
+              expect(manual.sent.at(-1)!.way).toBe(hasOpenWrites || isWoken ? "log" : "read");
             }
           }
-          // Otherwise the replies of the faster way would wait in memory.
+          // Otherwise a read on the faster way could see an older state than an earlier one.
           expect(new Set(manual.open.map(({ way }) => way)).size).toBeLessThan(2);
+          const waitingReplies = madeCount + manual.sent.length - manual.open.length - answers.length;
+          expect(heldBytes).toBeGreaterThanOrEqual(waitingReplies * "GET 0".length);
         }
         while (manual.open.length > 0) manual.settle(manual.open[0]!, replied(manual.open[0]!.name));
         expect(manual.sent.map(({ name }) => name)).toEqual(sent.filter((name) => !name.startsWith("local")));
@@ -53,7 +68,7 @@ describe("Connection", () => {
         for (const [at, { text }] of answers.entries())
           expect(text === sent[at] || text.startsWith("OVERLOADED")).toBe(true);
         expect(connection.pendingCount).toBe(0);
-        expect(connection.pendingBytes).toBe(0);
+        expect([connection.pendingBytes, heldBytes]).toEqual([0, 0]);
       }),
       { numRuns: scaled({ small: 60, all: 500 }) },
     );

@@ -40,7 +40,7 @@ export async function runCommands(
   exchange: Exchange,
   commands: readonly PreparedCommand[],
 ): Promise<MeasuredCommand[]> {
-  const { signIn, response } = exchange;
+  const { client, signIn, response } = exchange;
   const { replica, access, limits, logger, opening } = exchange.server;
   if (!opening.isOver) await opening.over;
   // The connection may have closed during the sign-in, and the client may have repeated the request elsewhere.
@@ -55,7 +55,7 @@ export async function runCommands(
     let replyBytesTotal = 0;
     const onBroken = (): void => connection.close();
     const audit = auditTo(logger, { server: "http", remote: exchange.request.socket.remoteAddress });
-    const connection = new Connection({ replica, access, audit, deadlineMs, onBroken, onDefect: reject });
+    const connection = new Connection({ replica, access, audit, client, deadlineMs, onBroken, onDefect: reject });
     connection.signedIn = signIn;
     // The replica can keep the callbacks of waiting commands after the end of the request, when no account counts their replies.
     const fail = (error: Error): void => {
@@ -71,7 +71,7 @@ export async function runCommands(
       const numbered = options.session !== undefined;
       const onReply = (reply: Reply, _: Ending, index: number): void => {
         // The event `close` comes only after the running turn of the event loop, which can answer thousands of commands.
-        if (finished !== undefined && exchange.client.isClosed) fail(new ClientGone(CLIENT_GONE));
+        if (finished !== undefined && client.isClosed) fail(new ClientGone(CLIENT_GONE));
         if (finished === undefined) return;
         const bytes = replyBytes(reply, limits.responseBytesMax);
         finished.push({ reply, bytes, index, numbered });

@@ -38,7 +38,7 @@ export const DEFAULT_DEADLINE_MS = 10_000;
 export interface ConnectionOptions {
   readonly replica: RunningReplica;
   readonly access: Access;
-  /** The network connection of the client. `signIn` admits it at the gate. */
+  /** The network connection of the client. `signIn` admits it at the gate, and its account counts waiting replies. */
   readonly client?: GatedClient;
   readonly limits?: ConnectionLimits | undefined;
   /** The time-out of a command. After it, an unanswered command is answered with an error. */
@@ -80,14 +80,14 @@ export class Connection {
 
   constructor(options: ConnectionOptions) {
     const { replica, access, audit, limits = DEFAULT_CONNECTION_LIMITS, deadlineMs = DEFAULT_DEADLINE_MS } = options;
-    const { onBroken, onDefect = ignore, onRested = ignore } = options;
+    const { client, onBroken, onDefect = ignore, onRested = ignore } = options;
     this.#replica = replica;
     this.#access = access;
-    this.#client = options.client;
+    this.#client = client;
     this.#limits = limits;
     this.#audit = audit;
     const start = (entry: Entry): void => this.#start(entry);
-    const pipeline = new Pipeline({ replica, deadlineMs, settings: this, start, onBroken, onDefect, onRested });
+    const pipeline = new Pipeline({ replica, client, deadlineMs, settings: this, start, onBroken, onDefect, onRested });
     this.#pipeline = pipeline;
     pipeline.handlers = replica.connections.handlerFactories.map((create) =>
       create({ access, connection: this, pipeline }),

@@ -125,6 +125,8 @@ export class Entry implements PendingCommand {
   /** The additional time that `dueAt` includes for the parts of a large command. */
   partsMs: Millis = 0;
   reply: Reply | undefined;
+  /** The memory of the reply in the account of the client. It is 0 unless the reply has had to wait for an earlier one. */
+  replyBytes = 0;
   ending: Ending = "done";
   index: CommitIndex = 0;
   work: TimedWork | undefined;

@@ -5,8 +5,9 @@
 // - Writes are submitted without waiting for each other.
 // - A read that follows an unanswered write goes through the log, behind that write. The same holds while a handler has open
 //   writes, such as a blocking command that a write of this connection has woken.
-// - A write that follows an unanswered read is submitted after the read was answered.
-// - No read overtakes an earlier command by a faster path. Otherwise its reply would wait in memory, where no limit counts it.
+// - A command that follows an unanswered read enters the log after that read was answered, unless the read is in the log too.
+// - No read overtakes an earlier command by a faster path, because it could see an older state than that command.
+// - A reply that waits for an earlier one counts as memory of the client.
 // - A command without a reply in time gets an error that says whether it may have been applied. That time excludes large
 //   commands, and a backlog with which the replica makes progress.
 // - If it is unknown whether a command was applied, and later ones were already submitted, the connection closes after the error.
@@ -23,9 +24,11 @@ import {
   NULL,
   payloadBytes,
   type Reply,
+  replyBytes,
   type TableEntry,
 } from "@quorate/machine";
 import { speaksFor } from "../access/signed-command-mode.ts";
+import type { GatedClient } from "../gate/gated-client.ts";
 import { type Outcome, PAUSE_MS_MAX, type Words } from "../replica-api.ts";
 import type { RunningReplica } from "../running-replica.ts";
 import type { Ending, Entry, Make } from "./entry.ts";
@@ -67,7 +70,7 @@ const BLOCK_MS = 1000;
  */
 type State =
   | { readonly kind: "open" }
-  /** The write `entry` waits until the connection's earlier reads have their replies. */
+  /** The command `entry` waits to enter the log until the connection's earlier reads have their replies. */
   | { readonly kind: "behind-reads"; readonly entry: Entry; proceed(): void }
   /** The command `entry` waits until all earlier commands of the connection are answered. */
   | { readonly kind: "behind-all"; readonly entry: Entry; proceed(): void }
@@ -78,6 +81,7 @@ const OPEN: State = { kind: "open" };
 
 export interface PipelineOptions {
   readonly replica: RunningReplica;
+  readonly client: Pick<GatedClient, "hold"> | undefined;
   readonly deadlineMs: number;
   /** The current settings of the connection. The pipeline reads them again for each command. */
   readonly settings: {
@@ -97,16 +101,6 @@ export interface PipelineOptions {
 }
 
 const failed = (text: string): Reply => ({ kind: "error", text });
-
-/**
- * Returns the reply of a command, and leaves a small one in its place. The replica can keep an answered command as long as others
- * that were submitted with it still wait, and no account counts its reply then.
- */
-function takeReply(entry: Entry): Reply {
-  const reply = entry.reply!;
-  entry.reply = NULL;
-  return reply;
-}
 
 export class Pipeline implements HandlerPipeline {
   readonly queue: EntryQueue = new EntryQueue();
@@ -182,7 +176,7 @@ export class Pipeline implements HandlerPipeline {
     clearTimeout(this.#resting);
     for (const entry of this.queue.empty()) {
       if (entry.reply === undefined) this.#settleUnanswered(entry, "the connection ended");
-      entry.answer(takeReply(entry), entry.ending, entry.index);
+      entry.answer(this.#takeReply(entry), entry.ending, entry.index);
     }
   }
 
@@ -207,9 +201,8 @@ export class Pipeline implements HandlerPipeline {
     entry.writes = session !== undefined || ordering !== undefined || command.flags.includes("write");
     const refused = (entry.writes ? writeRefusal : undefined) ?? spaceRefusal(this.#replica, command, entry.words);
     if (refused !== undefined) this.refuse(entry, refused);
-    else if (entry.writes && this.#openReads > 0) this.#submitBehindReads(entry, command);
     else if (entry.writes || this.#openWrites > 0 || (!stale && this.#handlersWrite && this.#mayLog(entry)))
-      this.#submit(entry, command);
+      this.#submitBehindReads(entry, command);
     else if (stale ? this.queue.head !== entry : this.#openLoggedReads > 0) this.#readBehindAll(entry, command);
     else if (stale) this.#readStale(entry);
     else {
@@ -360,6 +353,10 @@ export class Pipeline implements HandlerPipeline {
   }
 
   #submitBehindReads(entry: Entry, command: TableEntry): void {
+    if (this.#openReads === 0) {
+      this.#submit(entry, command);
+      return;
+    }
     // A command that holds later ones must still hold them afterwards.
     const before = this.#state;
     const proceed = (): void => {
@@ -514,6 +511,20 @@ export class Pipeline implements HandlerPipeline {
     this.#countAnswered(entry);
     entry.onEnd?.();
     if (this.#state.kind !== "open" && this.#state.entry === entry) this.#state = OPEN;
+    if (entry === this.queue.head || this.isClosed) return;
+    entry.replyBytes = replyBytes(reply, Infinity);
+    this.#options.client?.hold(entry.replyBytes);
+  }
+
+  /**
+   * Returns the reply of a command, and leaves a small one in its place. The replica can keep an answered command as long as others
+   * that were submitted with it still wait, and no account counts its reply then.
+   */
+  #takeReply(entry: Entry): Reply {
+    const reply = entry.reply!;
+    entry.reply = NULL;
+    if (entry.replyBytes > 0) this.#options.client?.hold(-entry.replyBytes);
+    return reply;
   }
 
   #countAnswered(entry: Entry): void {
@@ -534,7 +545,7 @@ export class Pipeline implements HandlerPipeline {
     this.queue.shift();
     if (entry.index !== 0) this.lastIndex = entry.index;
     try {
-      entry.answer(takeReply(entry), entry.ending, entry.index, entry.work);
+      entry.answer(this.#takeReply(entry), entry.ending, entry.index, entry.work);
     } catch (error) {
       this.#options.onDefect(error);
       this.#options.onBroken("an answer could not be sent");
