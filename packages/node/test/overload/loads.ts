@@ -74,6 +74,7 @@ const wsStranger = (dial: Dialer) => dial.ws();
 const grpcUser = (dial: Dialer) => dial.grpc("web");
 const grpcStranger = (dial: Dialer) => dial.h2();
 
+const SLOW_READ = command("EVAL_RO", "local n = 0 for i = 1, 1e7 do n = n + i % 7 end return n", "0");
 const FRAGMENTS = join(wsFrame(1, " "), repeat(wsFrame(0, " "), 16_000));
 const RANGE = h2Headers("KV/Range");
 const HEADERS = times(1000, (at) => `H${at}: ${at}`);
@@ -200,12 +201,29 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
   // Reads behind a write go through the log, so one commit answers them together.
   "resp/user/logged-replies": () =>
     crowd(100, respUser, notReading(join(command("SET", "a", "1"), repeat(command("GET", "large"), 1000)))),
-  "resp/user/scripts": () =>
-    crowd(
-      50,
-      respUser,
-      reading(command("EVAL_RO", "local n = 0 for i = 1, 1e7 do n = n + i % 7 end return n", "0"), 50),
-    ),
+  // So do reads that start while a woken pop of any client is in the log. Here, slow reads of their connections still wait.
+  "resp/user/mixed-replies": () => ({
+    async open(dial) {
+      const [readers, ring] = await Promise.all([
+        Promise.all(times(20, () => respUser(dial))),
+        Promise.all(times(3, () => respUser(dial))),
+      ]);
+      const pusher = await respUser(dial);
+      // The ring passes one element around, so that one of its pops is nearly always woken.
+      for (const [at, socket] of ring.entries())
+        await send(socket, repeat(command("BLMOVE", `ring${at}`, `ring${(at + 1) % 3}`, "LEFT", "LEFT", "0"), 500));
+      return async () => {
+        const slowReads = join(command("GET", "small"), repeat(SLOW_READ, 100));
+        await Promise.all(readers.map((socket) => exchange(socket, slowReads)));
+        await ask(pusher, "LPUSH", "ring0", "x");
+        for (let left = 5; left > 0; left--) {
+          for (const socket of readers) await send(socket.pause(), repeat(command("GET", "large"), 100));
+          await next(ring[0]!);
+        }
+      };
+    },
+  }),
+  "resp/user/scripts": () => crowd(50, respUser, reading(SLOW_READ, 50)),
   "resp/user/subscriptions": () =>
     crowd(20, respUser, async (socket, at) => {
       for (let part = 0; part < 100; part++)

@@ -18,7 +18,7 @@ const MEMBERS = scaled({ small: 1, all: 1, long: 3 });
 const NAMES = Object.keys(LOADS);
 const LOGGED = NAMES.filter((name) => name.endsWith("/logged-replies"));
 const SAMPLE = {
-  singly: { names: ["resp/accident/write-then-read"], keys: 0 },
+  singly: { names: ["resp/accident/write-then-read", "resp/user/mixed-replies"], keys: 0 },
   together: {
     names: ["resp/user/large-replies", "http/user/large-replies", "grpc/stranger/streams"],
     keys: 0,
