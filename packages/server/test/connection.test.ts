@@ -5,6 +5,7 @@ import fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { OPEN } from "../../../services/redis/test/server/open-server.ts";
 import type { Access } from "../src/access/access.ts";
+import { HELD_BYTES_MAX } from "../src/client-memory.ts";
 import type { GatedClient } from "../src/gate/gated-client.ts";
 import type { Outcome } from "../src/replica-api.ts";
 import { connect, ManualReplica, replied, words } from "./connect.ts";
@@ -102,6 +103,27 @@ describe("Connection", () => {
     expect(readStale).not.toHaveBeenCalled();
     manual.settle(manual.open[0]!, replied("2"));
     expect(answers.map(({ text }) => text)).toEqual(["OK", "1", "2", "nil"]);
+  });
+
+  it.each(["GET", "SET a"])("refuses a user while the replica keeps too much of its abandoned %s", async (start) => {
+    const manual = new ManualReplica(createSoloReplica());
+    const large = new Uint8Array(HELD_BYTES_MAX / 3);
+    const [closing, timingOut, later] = [undefined, 1, undefined].map((deadlineMs) =>
+      connect(manual.replica, { deadlineMs }),
+    );
+    closing!.connection.run([...words(start), large], closing!.answer);
+    closing!.connection.close();
+    later!.send("GET b");
+    manual.settle(manual.open[1]!, replied("1"));
+    timingOut!.connection.run([bytesOf("GET"), large], timingOut!.answer);
+    await timingOut!.texts(1);
+    later!.send("GET b", "SET b 2");
+    const codes = later!.answers.map(({ text }) => text.split(" ")[0]);
+    expect([codes, manual.open.length]).toEqual([["1", "OVERLOADED", "OVERLOADED"], 2]);
+    const { abandoned } = manual.replica.connections;
+    expect(abandoned.isFullFor("other")).toBe(false);
+    for (const one of manual.open) manual.settle(one, replied("late"));
+    expect(abandoned.isEmpty).toBe(true);
   });
 
   it("replaces secrets before it submits a command, and delays later commands meanwhile", async () => {

@@ -54,6 +54,8 @@ export class ClientSocket {
    */
   #received: Buffer[] = [];
   #isProcessing = false;
+  /** Whether `auth` is unanswered. Commands behind it would fill the small part of the account for clients without a sign-in. */
+  #isSigningIn = false;
   /** Whether the client has answered the last ping, or has sent anything since that ping. */
   #isAlive = true;
   /** Time at which the send buffer became full. */
@@ -170,7 +172,7 @@ export class ClientSocket {
    * and resume with every message.
    */
   #hasCapacity(): boolean {
-    if (this.#isEnding || this.#socket.readyState !== this.#socket.OPEN) return false;
+    if (this.#isEnding || this.#isSigningIn || this.#socket.readyState !== this.#socket.OPEN) return false;
     const { bufferedAmount, isPaused } = this.#socket;
     const { sendBufferBytesMax } = this.#server.limits;
     return isPaused
@@ -193,7 +195,13 @@ export class ClientSocket {
         this.#runCommand(request);
         break;
       case "auth":
-        this.#runLocal(request.id, message, () => this.#signIn(request.user, request.secret));
+        this.#isSigningIn = true;
+        this.#runLocal(
+          request.id,
+          message,
+          () => this.#signIn(request.user, request.secret),
+          () => (this.#isSigningIn = false),
+        );
         break;
       case "watch":
         this.#openWatch(request, message);
@@ -241,10 +249,12 @@ export class ClientSocket {
    * sent in order with the other replies. Until then, the request's bytes (`message`) count against the memory limits, because
    * `make` holds references to parts of them.
    */
-  #runLocal(id: number, message: Buffer, make: () => Reply | Promise<Reply>): void {
-    this.#connection.local(make, (reply, _, index) => this.#answer(id, { reply, index, numbered: false }), IN_ORDER, [
-      message,
-    ]);
+  #runLocal(id: number, message: Buffer, make: () => Reply | Promise<Reply>, onAnswer?: () => void): void {
+    const answer = (reply: Reply, _: unknown, index: number): void => {
+      onAnswer?.();
+      this.#answer(id, { reply, index, numbered: false });
+    };
+    this.#connection.local(make, answer, IN_ORDER, [message]);
   }
 
   async #signIn(user: string | undefined, secret: string): Promise<Reply> {

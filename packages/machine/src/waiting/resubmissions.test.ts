@@ -131,10 +131,10 @@ it("an expired command gets the time of the pauses, up to its limit, unless it w
   for (let count = 0; count < 10; count++) commit(1, ({ origin }) => origin !== undefined);
   expect(outcomes.map(({ outcome }) => outcome?.kind === "reply" && outcome.reply)).toMatchObject([
     { value: 1 },
-    { value: 2 },
+    EXPIRED,
     EXPIRED,
     { value: 1 },
-    EXPIRED,
+    { value: 1 },
   ]);
 });
 
@@ -163,6 +163,30 @@ it("the backlog of a user with many origins delays the command of another user b
   submit(0, false, "other");
   for (let count = 0; count < 2; count++) commit(1000);
   expect(outcomes.at(-1)!.outcome).toMatchObject({ kind: "reply" });
+});
+
+it.each([
+  ["a short queue of the same user", {}],
+  ["the replica's own command", undefined],
+])("%s comes before a backlog", (_, origin) => {
+  const { commit, log, resubmissions, submit } = replicaWith(1000, 4);
+  for (let count = 0; count < 200; count++) submit(count % 20, true, origin === undefined ? `user${count % 20}` : "");
+  commit(1000);
+  const submission = { words: ["INCR", "a"].map(bytesOf), user: "", notAfter: 0, origin };
+  for (let count = origin === undefined ? 20 : 1; count > 0; count--) resubmissions.submit(submission, () => {});
+  commit(1000);
+  expect(log[0]!.submission.words).toBe(submission.words);
+});
+
+it("a read that is abandoned while the queue is full does not enter the log", () => {
+  useFakeTimers();
+  const { commit, log, resubmissions, submit } = replicaWith(1);
+  submit(0, false);
+  const request = { reply: NULL, writes: false };
+  resubmissions.submit({ words: ["GET", "a"].map(bytesOf), user: "", notAfter: 0, request }, () => {});
+  commit(1);
+  vi.runOnlyPendingTimers();
+  expect([log, resubmissions.isWaiting]).toEqual([[], false]);
 });
 
 it("the user with the most waiting commands leaves room for the others", () => {

@@ -248,7 +248,10 @@ export class Resubmissions {
     return all;
   }
 
-  /** Sorts commands so that those who caused the latest postponements come last. The commands of an origin keep their order. */
+  /**
+   * Sorts commands so that those who caused the latest postponements come last, and otherwise short queues first. The commands of an
+   * origin keep their order. The replica's own commands, which have no origin, come before all others.
+   */
   #ranked(all: readonly Waiting[]): readonly Waiting[] {
     const queues = new Map<object, Waiting[]>();
     for (const waiting of all) {
@@ -258,10 +261,10 @@ export class Resubmissions {
     return [...queues]
       .map(([origin, queue]) => ({
         queue,
-        userCause: this.#userCauses.get(queue[0]!.submission.user) ?? 0,
+        userCause: origin === this ? -1 : (this.#userCauses.get(queue[0]!.submission.user) ?? 0),
         cause: this.#causes.get(origin) ?? 0,
       }))
-      .sort((a, b) => a.userCause - b.userCause || a.cause - b.cause)
+      .sort((a, b) => a.userCause - b.userCause || a.cause - b.cause || a.queue.length - b.queue.length)
       .flatMap(({ queue }) => queue);
   }
 
@@ -292,7 +295,7 @@ export class Resubmissions {
     this.#batchSize = Math.max(this.#options.batchSize, this.#hasCause ? 0 : 2 * this.#batchSize);
     this.#batchRoom = this.#batchSize;
     const all = this.#takeAll();
-    // No account counts the reads of a closed connection, so they must not wait for their batch.
+    // Abandoned reads free their memory now, instead of waiting for their batch.
     const abandoned = all.filter(({ submission }) => isAbandonedRead(submission));
     for (const waiting of this.#ranked(all)) if (!isAbandonedRead(waiting.submission)) this.#hold(waiting);
     this.#state = "sending";
@@ -310,7 +313,8 @@ export class Resubmissions {
       }
       const waiting = this.#held[this.#sentCount++]!;
       this.#count(waiting, -1);
-      if (this.#trySend(this.#extended(waiting), waiting.answer)) this.#batchRoom--;
+      if (isAbandonedRead(waiting.submission)) waiting.answer(OVERLOADED);
+      else if (this.#trySend(this.#extended(waiting), waiting.answer)) this.#batchRoom--;
       else if (now - this.#options.pausedMs(now - waiting.since) >= waiting.refusedAt) waiting.answer(OVERLOADED);
       else {
         this.#count(waiting, 1);

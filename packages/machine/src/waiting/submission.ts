@@ -19,7 +19,8 @@ export interface Submission {
   readonly request?: { readonly reply: Reply | undefined; readonly writes?: boolean } | undefined;
   /**
    * An object that identifies the sender of the command, usually its connection. If the state machine postpones commands, those
-   * of the same origin keep their order, but those of different origins may overtake each other.
+   * of the same origin keep their order, but those of different origins may overtake each other. Only the replica's own
+   * commands have no origin.
    */
   readonly origin?: object | undefined;
   /** Whether this is the whole command of a client, which may therefore leave in a rider (docs/safety.md). Default: false. */

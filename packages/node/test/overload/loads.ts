@@ -1,6 +1,7 @@
 // Bounded loads on one replica, named PROTOCOL/CLIENT/BEHAVIOUR. A stranger has no credentials. An accident is a user without bad
 // intent. All users of the loads sign in as `web`.
 import type { Duplex } from "node:stream";
+import { setTimeout as pause } from "node:timers/promises";
 import { clientHello, EMPTY_WORK, takeOverTls } from "@quorate/test-kit/tls-records";
 import {
   ask,
@@ -15,6 +16,7 @@ import {
   KIB,
   MIB,
   next,
+  PASSWORD,
   type Ports,
   post,
   protobuf,
@@ -68,6 +70,11 @@ const notReading = (bytes: string | Buffer, count?: number) => (stream: Duplex) 
 
 const respUser = (dial: Dialer) => dial.resp("web");
 const respStranger = (dial: Dialer) => dial.resp();
+const staleUser = async (dial: Dialer) => {
+  const socket = await respUser(dial);
+  await ask(socket, "READ.MODE", "STALE");
+  return socket;
+};
 const http = (dial: Dialer) => dial.tls("http");
 const wsUser = (dial: Dialer) => dial.ws("web");
 const wsStranger = (dial: Dialer) => dial.ws();
@@ -223,6 +230,26 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
       };
     },
   }),
+  // A transaction with a command of the server waits behind the user's stale reads, although it has its reply.
+  "resp/user/transaction-replies": () => ({
+    cpuSeconds: 8,
+    ...crowd(300, staleUser, async (socket, at) => {
+      if (at < 200) return await send(socket.resume(), repeat(SLOW_READ, 20));
+      await pause(200);
+      const reads = repeat(command("GET", "large"), 16);
+      await send(socket.pause(), join(command("MULTI"), reads, command("PING"), command("EXEC")));
+    }),
+  }),
+  // Together, these pipelines would exceed the memory for clients.
+  "resp/accident/pipelines": () => ({
+    ...crowd(500, respUser, async (socket) => {
+      await send(socket, repeat(command("GET", "none"), 1000));
+      let missing = 1000 * "$-1\r\n".length;
+      for await (const { length } of socket.iterator({ destroyOnReturn: false })) if ((missing -= length) === 0) return;
+      throw new Error("replies are missing");
+    }),
+    mustFinish: true,
+  }),
   "resp/user/scripts": () => crowd(50, respUser, reading(SLOW_READ, 50)),
   "resp/user/subscriptions": () =>
     crowd(20, respUser, async (socket, at) => {
@@ -255,6 +282,18 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
     ].map((words) => (id: number) => wsJson({ id, kind: "command", words }));
     return crowd(100, wsUser, notReading(join(write!(0), ...times(200, (at) => read!(at + 1)))));
   },
+  // The commands behind a first sign-in would exceed the memory for strangers.
+  "ws/accident/sign-in-then-read": () => ({
+    ...crowd(1200, wsStranger, async (socket) => {
+      const reads = times(100, (at) => wsJson({ id: at + 1, kind: "command", words: ["GET", "none"] }));
+      await send(socket, join(wsJson({ id: 0, kind: "auth", user: "web", secret: PASSWORD }), ...reads));
+      let text = "";
+      for await (const chunk of socket.iterator({ destroyOnReturn: false }))
+        if ((text += chunk).includes('"id":100,')) return;
+      throw new Error("replies are missing");
+    }),
+    mustFinish: true,
+  }),
   "ws/user/pings": () =>
     crowd(1, wsUser, async (socket) => {
       await send(socket.pause(), repeat(wsFrame(0x89, "x".repeat(125)), 500), 100);

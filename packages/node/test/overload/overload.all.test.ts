@@ -16,7 +16,7 @@ const CONNECT_MS = 3000;
 const DELAYS_HANDSHAKES = "resp/accident/reconnects";
 const MEMBERS = scaled({ small: 1, all: 1, long: 3 });
 const NAMES = Object.keys(LOADS);
-const LOGGED = NAMES.filter((name) => name.endsWith("/logged-replies"));
+const FILL_HEAP = NAMES.filter((name) => /\/(logged|transaction)-replies$/.test(name));
 const SAMPLE = {
   singly: { names: ["resp/accident/write-then-read", "resp/user/mixed-replies"], keys: 0 },
   together: {
@@ -111,7 +111,7 @@ describe.runIf(process.platform === "linux")("a replica", () => {
       await runLoad(name, replica, { atPeak: atPeak(name) });
   });
 
-  it.each(LOGGED)("survives %s with the smallest heap", async (name) => {
+  it.each(FILL_HEAP)("survives %s with the smallest heap", async (name) => {
     const replica = await startLoadedReplica(MEMBERS, 0, 512);
     await runLoad(name, replica);
     await repeatFailed(() => visit(name, replica));

@@ -22,8 +22,8 @@ const UNKNOWN: Outcome = {
   why: "this observer got no result for the command that it forwarded",
 };
 
-/** The origin of forwarded reports of subscribers. If they are postponed, the member's own reports must not wait behind them. */
-const SUBSCRIBER_REPORTS = {};
+/** The origins of what observers forward. If commands are postponed, reports must not wait behind them. */
+const ORIGINS = { commands: {}, reports: {}, subscribers: {} };
 
 export const isSubscriberReport = (words: Words): boolean =>
   words.length > 1 && byteString(words[0]!) === "SUBSCRIBERS.REPORT";
@@ -55,9 +55,15 @@ export function execute(
   const text = isShort ? OUT_OF_SPACE : forwardingRefusal(replica, command, senders);
   const refusal = text === undefined ? limit(command) : failed(text);
   const writer = command.user === "" ? replica : replica.connections.signedCommands;
-  const submission = isSubscriberReport(command.words) ? { ...command, origin: SUBSCRIBER_REPORTS } : command;
+  const submission = { ...command, origin: originOf(replica, command.words) };
   if (refusal !== undefined) answer(forwardedOf(refusal));
   else writer.submit(submission as Submission, (outcome) => answer(forwardedOf(outcome)));
+}
+
+function originOf(replica: RunningReplica, words: Words): object {
+  if (isSubscriberReport(words)) return ORIGINS.subscribers;
+  const command = replica.connections.names.find(words[0]);
+  return command?.flags.includes("overtakes") === true && command.name !== PART ? ORIGINS.reports : ORIGINS.commands;
 }
 
 /**

@@ -28,10 +28,15 @@ export interface ConnectionLimits {
   readonly pendingBytesMax: number;
 }
 
-/** The measured memory of the objects and callbacks with which a command waits in a replica, in addition to its words. */
-const PENDING_BYTES = 640;
-
 export const DEFAULT_CONNECTION_LIMITS: ConnectionLimits = { pendingMax: 1024, pendingBytesMax: 1024 * 1024 };
+
+/**
+ * Pipelines are short while more commands than this wait in the replica, or while the memory for clients is fuller than this.
+ * Otherwise other users would wait behind them, and the gate would close clients that could have waited.
+ */
+const CROWDED_COMMANDS = 32 * 1024;
+const CROWDED_FILL = 1 / 2;
+const CROWDED_PENDING_MAX = 16;
 
 export const DEFAULT_DEADLINE_MS = 10_000;
 
@@ -182,9 +187,7 @@ export class Connection {
    * commands.
    */
   get heldBytes(): number {
-    let bytes = this.pendingBytes + PENDING_BYTES * this.pendingCount;
-    for (const handler of this.handlers) bytes += handler.heldBytes;
-    return bytes;
+    return this.#pipeline.heldBytes;
   }
 
   /** Whether the client has signed in, or does not need to. */
@@ -214,7 +217,7 @@ export class Connection {
    */
   get isFull(): boolean {
     if (this.#pipeline.isResting) return true;
-    return this.pendingCount >= this.#limits.pendingMax || this.pendingBytes >= this.#limits.pendingBytesMax;
+    return this.pendingCount >= this.#pendingMax || this.pendingBytes >= this.#limits.pendingBytesMax;
   }
 
   /**
@@ -223,7 +226,13 @@ export class Connection {
    */
   get hasRoom(): boolean {
     if (this.#pipeline.isResting) return false;
-    return this.pendingCount * 2 <= this.#limits.pendingMax && this.pendingBytes * 2 <= this.#limits.pendingBytesMax;
+    return this.pendingCount * 2 <= this.#pendingMax && this.pendingBytes * 2 <= this.#limits.pendingBytesMax;
+  }
+
+  get #pendingMax(): number {
+    const { dueOutcomes, gate } = this.#replica.connections;
+    const isCrowded = dueOutcomes > CROWDED_COMMANDS || gate.memory.fill > CROWDED_FILL;
+    return isCrowded ? Math.min(CROWDED_PENDING_MAX, this.#limits.pendingMax) : this.#limits.pendingMax;
   }
 
   /**

@@ -118,6 +118,10 @@ export class Entry implements PendingCommand {
    * `none` if neither has happened.
    */
   way: "none" | "log" | "barrier" = "none";
+  /** Whether the replica has yet to report the outcome of the command, and if so, whether the client still waits for it. */
+  outcome: "not-due" | "awaited" | "abandoned" = "not-due";
+  /** The work that remains to be done for the command in the `WorkQueue`. An answer discards it. */
+  steps: (() => unknown)[] | undefined;
   /** Whether the command may change the state. */
   writes = false;
   /** The monotonic time at which the command times out, and is answered with an error. */
@@ -125,7 +129,7 @@ export class Entry implements PendingCommand {
   /** The additional time that `dueAt` includes for the parts of a large command. */
   partsMs: Millis = 0;
   reply: Reply | undefined;
-  /** The memory of the reply in the account of the client. It is 0 unless the reply has had to wait for an earlier one. */
+  /** The memory of the reply in the account of the client. It is 0 unless the reply has had to wait. */
   replyBytes = 0;
   ending: Ending = "done";
   index: CommitIndex = 0;

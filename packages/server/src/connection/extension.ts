@@ -75,6 +75,8 @@ export interface HandlerPipeline {
    * time-out, and awaits any promise that they return. Then answers with `reply`.
    */
   complete(pending: PendingCommand, steps: readonly (() => unknown)[], reply: Reply): void;
+  /** Counts a part that a step of `complete` adds to the reply as memory of the client, until the command is answered. */
+  keep(pending: PendingCommand, part: Reply): void;
   /**
    * Returns the error text for an exception from a command that the server runs itself. Reports the exception as a defect unless
    * it is a `CommandError`.

@@ -7,7 +7,7 @@
 //   writes, such as a blocking command that a write of this connection has woken.
 // - A command that follows an unanswered read enters the log after that read was answered, unless the read is in the log too.
 // - No read overtakes an earlier command by a faster path, because it could see an older state than that command.
-// - A reply that waits for an earlier one counts as memory of the client.
+// - A reply that waits counts as memory of the client. A command that stays in the replica after its answer counts in `abandoned.ts`.
 // - A command without a reply in time gets an error that says whether it may have been applied. That time excludes large
 //   commands, and a backlog with which the replica makes progress.
 // - If it is unknown whether a command was applied, and later ones were already submitted, the connection closes after the error.
@@ -63,6 +63,8 @@ const GRACE_MS = 5000;
  * block goes into the log in parts.
  */
 const BLOCK_MS = 1000;
+/** The measured memory of the objects and callbacks with which a command waits in a replica, in addition to its words. */
+const PENDING_BYTES = 640;
 
 /**
  * The state of a connection's pipeline, which determines whether the next command may start. It may only in the state `open`. In
@@ -100,6 +102,8 @@ export interface PipelineOptions {
   onBroken(reason: string): void;
 }
 
+const OVERLOADED: Outcome = { kind: "refused", reason: "overloaded" };
+
 const failed = (text: string): Reply => ({ kind: "error", text });
 
 export class Pipeline implements HandlerPipeline {
@@ -125,6 +129,10 @@ export class Pipeline implements HandlerPipeline {
    * command starts while it is above 0.
    */
   #tasks = 0;
+  /** The number of commands whose outcome the replica has yet to report, including those that are answered. */
+  #dueOutcomes = 0;
+  /** The memory of the commands that were unanswered when the connection closed, while a task or the replica may keep them. */
+  #remains: { readonly user: string; readonly bytes: number } | undefined;
   #openReads = 0;
   #openWrites = 0;
   #openLoggedReads = 0;
@@ -154,6 +162,12 @@ export class Pipeline implements HandlerPipeline {
     return this.#closing.signal;
   }
 
+  get heldBytes(): number {
+    let bytes = this.queue.bytes + PENDING_BYTES * this.queue.count;
+    for (const handler of this.handlers) bytes += handler.heldBytes;
+    return bytes;
+  }
+
   get isReplicaWriting(): boolean {
     return this.#shared.openWrites > 0;
   }
@@ -171,6 +185,10 @@ export class Pipeline implements HandlerPipeline {
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;
+    if (this.#dueOutcomes > 0 || this.#tasks > 0) {
+      this.#remains = { user: this.#options.settings.actor, bytes: this.heldBytes };
+      this.#shared.abandoned.add(this.#remains.user, this.#remains.bytes);
+    }
     this.#closing?.abort();
     clearTimeout(this.#timer);
     clearTimeout(this.#resting);
@@ -204,10 +222,13 @@ export class Pipeline implements HandlerPipeline {
     else if (entry.writes || this.#openWrites > 0 || (!stale && this.#handlersWrite && this.#mayLog(entry)))
       this.#submitBehindReads(entry, command);
     else if (stale ? this.queue.head !== entry : this.#openLoggedReads > 0) this.#readBehindAll(entry, command);
+    else if (this.#shared.abandoned.isFullFor(entry.user) && (!stale || this.#shared.work.isBehind))
+      this.#receive(entry, OVERLOADED);
     else if (stale) this.#readStale(entry);
     else {
       entry.way = "barrier";
       this.#openReads++;
+      this.#expectOutcome(entry);
       const receive = (outcome: Outcome): void => this.#receiveRead(entry, outcome);
       this.#replica.read(this.#located(entry.words), receive, entry.user, entry.options.origin ?? this);
     }
@@ -236,7 +257,12 @@ export class Pipeline implements HandlerPipeline {
 
   complete(entry: Entry, steps: readonly (() => unknown)[], reply: Reply): void {
     entry.dueAt = Infinity;
+    this.keep(entry, reply);
     this.#schedule(entry, [...steps, () => this.#settle(entry, reply)]);
+  }
+
+  keep(entry: Entry, part: Reply): void {
+    if (entry.reply === undefined) this.#hold(entry, part);
   }
 
   /**
@@ -377,12 +403,18 @@ export class Pipeline implements HandlerPipeline {
     entry.way = "log";
     if (entry.writes) this.#countWrite(1);
     else this.#openLoggedReads++;
+    // The command has taken its place in its session, so that later ones cannot be applied without it.
+    if (this.#shared.abandoned.isFullFor(entry.user)) {
+      this.#receive(entry, OVERLOADED);
+      return;
+    }
     // A large command goes into the log in parts. The next command must not overtake it.
     const blocks = payloadBytes(entry.words) / this.#replica.genesis.limits.payloadBytesMax;
     if (blocks > 0.5 || entry.options.holdsLater === true) this.holdLater(entry);
     const partsMs = Math.min(PAUSE_MS_MAX, BLOCK_MS * Math.floor(blocks));
     entry.dueAt += partsMs;
     entry.partsMs = partsMs;
+    this.#expectOutcome(entry);
     (this.#options.settings.hasKeyUser ? this.#shared.signedCommands : this.#replica).submit(
       {
         // A signature covers the words. The machine selects the database of a tenant by itself.
@@ -410,18 +442,21 @@ export class Pipeline implements HandlerPipeline {
    * busy. If a function returns a promise, the next one waits for it. The connection's later commands wait until all the
    * functions are done.
    */
-  #schedule(entry: Entry, steps: readonly (() => unknown)[]): void {
-    let at = 0;
+  #schedule(entry: Entry, steps: (() => unknown)[]): void {
+    if (entry.reply !== undefined) return;
+    entry.steps?.splice(0);
+    entry.steps = steps;
     let isLate = false;
     const user = this.#options.settings.actor;
     const next = (): IteratorResult<undefined, void> => {
-      const result = entry.reply === undefined ? steps[at++]?.() : undefined;
+      const result = steps.shift()?.();
       if (result instanceof Promise) {
         void result.then(() => this.#shared.work.add({ next }, { user }));
         return { done: true, value: undefined };
       }
-      if (entry.reply === undefined && at < steps.length) return { done: false, value: undefined };
+      if (steps.length > 0) return { done: false, value: undefined };
       this.#tasks--;
+      this.#releaseRemains();
       if (isLate) {
         this.#turn();
         this.#options.onRested();
@@ -443,7 +478,28 @@ export class Pipeline implements HandlerPipeline {
     this.#receive(entry, isOutdated ? { ...outcome, reply: accessErrors.signInOutdated.reply() } : outcome);
   }
 
+  #expectOutcome(entry: Entry): void {
+    entry.outcome = "awaited";
+    this.#dueOutcomes++;
+    this.#shared.dueOutcomes++;
+  }
+
+  #countOutcome(entry: Entry): void {
+    if (entry.outcome === "abandoned") this.#shared.abandoned.add(entry.user, -entry.bytes - PENDING_BYTES);
+    entry.outcome = "not-due";
+    this.#dueOutcomes--;
+    this.#shared.dueOutcomes--;
+    this.#releaseRemains();
+  }
+
+  #releaseRemains(): void {
+    if (this.#remains === undefined || this.#dueOutcomes > 0 || this.#tasks > 0) return;
+    this.#shared.abandoned.add(this.#remains.user, -this.#remains.bytes);
+    this.#remains = undefined;
+  }
+
   #receive(entry: Entry, outcome: Outcome): void {
+    if (entry.outcome !== "not-due") this.#countOutcome(entry);
     // The command was answered with an error before.
     if (entry.reply !== undefined) return;
     switch (outcome.kind) {
@@ -486,6 +542,10 @@ export class Pipeline implements HandlerPipeline {
   }
 
   #settleUnanswered(entry: Entry, why: string): void {
+    if (entry.outcome === "awaited" && !this.isClosed) {
+      entry.outcome = "abandoned";
+      this.#shared.abandoned.add(entry.user, entry.bytes + PENDING_BYTES);
+    }
     if (entry.way === "none") this.#settle(entry, failed(neverSent(why)));
     else if (!entry.writes) this.#settle(entry, failed(readFailed(why)));
     else {
@@ -508,12 +568,19 @@ export class Pipeline implements HandlerPipeline {
   #setAnswer(entry: Entry, reply: Reply, ending: Ending): void {
     entry.reply = reply;
     entry.ending = ending;
+    entry.steps?.splice(0);
     this.#countAnswered(entry);
     entry.onEnd?.();
     if (this.#state.kind !== "open" && this.#state.entry === entry) this.#state = OPEN;
-    if (entry === this.queue.head || this.isClosed) return;
-    entry.replyBytes = replyBytes(reply, Infinity);
-    this.#options.client?.hold(entry.replyBytes);
+    if (entry !== this.queue.head && entry.replyBytes === 0) this.#hold(entry, reply);
+  }
+
+  /** Counts a reply as memory of the client until `#takeReply`. This may close the connection. */
+  #hold(entry: Entry, reply: Reply): void {
+    if (this.isClosed) return;
+    const bytes = replyBytes(reply, Infinity);
+    entry.replyBytes += bytes;
+    this.#options.client?.hold(bytes);
   }
 
   /**

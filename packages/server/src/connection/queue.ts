@@ -34,6 +34,8 @@ export class EntryQueue {
   shift(): void {
     const entry = this.#head!;
     this.#head = entry.next;
+    // The replica can keep a command after its time-out, and must not keep all later ones with it.
+    entry.next = undefined;
     if (this.#head === undefined) this.#tail = undefined;
     this.count--;
     this.bytes -= entry.bytes;

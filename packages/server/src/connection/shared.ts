@@ -4,6 +4,7 @@ import { type Access, type AccessHost, createAccess } from "../access/access.ts"
 import { SignedCommands } from "../access/signed-commands.ts";
 import { TenantConnections } from "../access/tenant-connections.ts";
 import { Gate } from "../gate/gate.ts";
+import { AbandonedCommands } from "./abandoned.ts";
 import type { HandlerFactory } from "./extension.ts";
 import { Freezes } from "./freezes.ts";
 import { NameTable } from "./names.ts";
@@ -14,6 +15,7 @@ export class SharedByConnections {
   /** The queue for commands that the engine does not run: commands that servers answer themselves, and stale reads. */
   readonly work: WorkQueue = new WorkQueue();
   readonly gate: Gate = new Gate();
+  readonly abandoned: AbandonedCommands = new AbandonedCommands();
   readonly ofTenants: TenantConnections = new TenantConnections();
   readonly handlerFactories: readonly HandlerFactory[];
   readonly freezes: Freezes;
@@ -21,6 +23,8 @@ export class SharedByConnections {
   readonly signedCommands: SignedCommands;
   /** The number of unanswered writes, over all connections. */
   openWrites = 0;
+  /** The number of commands whose outcome the replica has yet to report, over all connections. */
+  dueOutcomes = 0;
   readonly #replica: AccessHost;
   #trustedAccess: Access | undefined;
   #named: { readonly commands: CommandTable; readonly names: NameTable<TableEntry> } | undefined;

@@ -187,6 +187,7 @@ export class TransactionCommands {
       const insert = (made: Reply): void => {
         bytesLeft -= replyBytes(made, bytesLeft);
         items.splice(at, 0, made);
+        pipeline.keep(pending, made);
       };
       const made = bytesLeft < 0 ? errorReply(LOCAL_REPLIES_TOO_LARGE) : this.#make(work.make);
       return made instanceof Promise ? made.then(insert) : insert(made);

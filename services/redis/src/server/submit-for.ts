@@ -12,6 +12,9 @@ import { error } from "./replies.ts";
 
 export type Sender = Pick<Connection, "actor" | "stamp">;
 
+/** These commands keep their order, also across connections. */
+const ORIGIN = {};
+
 export function submitFor(
   replica: RunningReplica,
   { actor, stamp }: Sender,
@@ -20,7 +23,7 @@ export function submitFor(
   if (replica.connections.freezes.isThawing()) return Promise.resolve(error(WAS_FROZEN));
   const submission = { words: words.map(bytesOf), user: actor, stamp, notAfter: replica.now() + DEFAULT_DEADLINE_MS };
   return new Promise((resolve) =>
-    replica.submit(submission, (outcome) => {
+    replica.submit({ ...submission, origin: ORIGIN }, (outcome) => {
       if (outcome.kind === "reply") resolve(outcome.reply);
       else if (outcome.kind === "refused") resolve(error(refusalText(outcome.reason, replica.machineConfig)));
       else resolve(error(indeterminateText(outcome.why, {})));

@@ -357,6 +357,8 @@ class Client {
     const { connection } = this;
     world.check(this.#unanswered.length === 0 && connection.pendingBytes === 0, `${this.#name}: commands remain`);
     world.check(!RedisHandler.of(connection).hasOpenWrites, "woken commands remain");
+    const { abandoned, dueOutcomes } = world.replica.connections;
+    world.check(abandoned.isEmpty && dueOutcomes === 0, "finished commands still count");
     for (const database of [0, 1]) {
       const applied = idsIn(world.query(`GET ${this.#name}`, database));
       const expected = this.#marks
