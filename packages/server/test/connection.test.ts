@@ -126,6 +126,32 @@ describe("Connection", () => {
     expect(abandoned.isEmpty).toBe(true);
   });
 
+  it("counts the commands of a transaction until EXEC is answered", () => {
+    const manual = new ManualReplica(createSoloReplica());
+    const { answer, connection, send } = connect(manual.replica);
+    send("MULTI");
+    connection.run([...words("SET a"), new Uint8Array(50_000)], answer);
+    connection.local(() => ({ kind: "simple", text: "echo" }), answer, {}, [bytesOf("ECHO"), new Uint8Array(50_000)]);
+    send("EXEC");
+    expect(connection.heldBytes).toBeGreaterThan(100_000);
+    manual.settle(manual.open[0]!, replied("done"));
+    expect(connection.heldBytes).toBe(0);
+  });
+
+  it("in a crowd, pauses only a connection whose own answers will wake it", () => {
+    const manual = new ManualReplica(createSoloReplica());
+    const [crowd, reader, blocked] = [0, 1, 2].map(() => connect(manual.replica));
+    const reads = (count: number): string[] => Array(count).fill("GET a");
+    reader!.send(...reads(16));
+    blocked!.send("BLPOP jobs 0", ...reads(100));
+    expect(reader!.connection.isFull).toBe(false);
+    crowd!.send(...reads(32 * 1024));
+    expect([reader!.connection.isFull, blocked!.connection.isFull]).toEqual([true, false]);
+    for (const one of manual.open.slice(0, 9)) manual.settle(one, replied("1"));
+    expect(reader!.connection.hasRoom).toBe(true);
+    for (const each of [crowd, reader, blocked]) each!.connection.close();
+  });
+
   it("replaces secrets before it submits a command, and delays later commands meanwhile", async () => {
     const seal: Access["seal"] = (sent) =>
       Buffer.from(sent[0]!).toString() === "SET" ? Promise.resolve([...sent.slice(0, 2), bytesOf("sealed")]) : sent;

@@ -54,7 +54,7 @@ export class ClientSocket {
    */
   #received: Buffer[] = [];
   #isProcessing = false;
-  /** Whether `auth` is unanswered. Commands behind it would fill the small part of the account for clients without a sign-in. */
+  /** Whether a stranger's `auth` is unanswered. Commands behind it would fill the small part of the account for strangers. */
   #isSigningIn = false;
   /** Whether the client has answered the last ping, or has sent anything since that ping. */
   #isAlive = true;
@@ -195,7 +195,7 @@ export class ClientSocket {
         this.#runCommand(request);
         break;
       case "auth":
-        this.#isSigningIn = true;
+        this.#isSigningIn = !this.#connection.isAllowedIn;
         this.#runLocal(
           request.id,
           message,

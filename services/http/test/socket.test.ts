@@ -141,6 +141,18 @@ describe("/v1/ws", () => {
     expect(server.lines.join("\n")).not.toMatch(/open sesame|s{32}/);
   });
 
+  it("notices that a client leaves while its sign-in waits behind a blocking command", async () => {
+    const server = await openServer();
+    const client = await open(server);
+    const other = await open(server);
+    client.send({ id: 1, kind: "command", words: ["BLPOP", "jobs", "0"] });
+    client.send({ id: 2, kind: "auth", secret: "any" });
+    await other.run("PING");
+    client.socket.close();
+    await waitUntil(() => client.closed !== undefined);
+    expect(client.closed?.code).toBe(1005);
+  });
+
   it("closes the WebSockets that have signed in with a removed secret, and no others", async () => {
     const server = await openServer();
     const old = "o".repeat(32);

@@ -131,10 +131,10 @@ it("an expired command gets the time of the pauses, up to its limit, unless it w
   for (let count = 0; count < 10; count++) commit(1, ({ origin }) => origin !== undefined);
   expect(outcomes.map(({ outcome }) => outcome?.kind === "reply" && outcome.reply)).toMatchObject([
     { value: 1 },
-    EXPIRED,
+    { value: 2 },
     EXPIRED,
     { value: 1 },
-    { value: 1 },
+    EXPIRED,
   ]);
 });
 
@@ -165,15 +165,12 @@ it("the backlog of a user with many origins delays the command of another user b
   expect(outcomes.at(-1)!.outcome).toMatchObject({ kind: "reply" });
 });
 
-it.each([
-  ["a short queue of the same user", {}],
-  ["the replica's own command", undefined],
-])("%s comes before a backlog", (_, origin) => {
+it("the replica's own commands come before the backlogs of all users", () => {
   const { commit, log, resubmissions, submit } = replicaWith(1000, 4);
-  for (let count = 0; count < 200; count++) submit(count % 20, true, origin === undefined ? `user${count % 20}` : "");
+  for (let count = 0; count < 200; count++) submit(count % 20, true, `user${count % 20}`);
   commit(1000);
-  const submission = { words: ["INCR", "a"].map(bytesOf), user: "", notAfter: 0, origin };
-  for (let count = origin === undefined ? 20 : 1; count > 0; count--) resubmissions.submit(submission, () => {});
+  const submission = { words: ["INCR", "a"].map(bytesOf), user: "", notAfter: 0 };
+  resubmissions.submit(submission, () => {});
   commit(1000);
   expect(log[0]!.submission.words).toBe(submission.words);
 });

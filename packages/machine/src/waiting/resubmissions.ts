@@ -249,8 +249,8 @@ export class Resubmissions {
   }
 
   /**
-   * Sorts commands so that those who caused the latest postponements come last, and otherwise short queues first. The commands of an
-   * origin keep their order. The replica's own commands, which have no origin, come before all others.
+   * Sorts commands so that those who caused the latest postponements come last. The commands of an origin keep their order.
+   * The replica's own commands, which have no origin, come before all others.
    */
   #ranked(all: readonly Waiting[]): readonly Waiting[] {
     const queues = new Map<object, Waiting[]>();
@@ -264,7 +264,7 @@ export class Resubmissions {
         userCause: origin === this ? -1 : (this.#userCauses.get(queue[0]!.submission.user) ?? 0),
         cause: this.#causes.get(origin) ?? 0,
       }))
-      .sort((a, b) => a.userCause - b.userCause || a.cause - b.cause || a.queue.length - b.queue.length)
+      .sort((a, b) => a.userCause - b.userCause || a.cause - b.cause)
       .flatMap(({ queue }) => queue);
   }
 

@@ -240,6 +240,26 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
       await send(socket.pause(), join(command("MULTI"), reads, command("PING"), command("EXEC")));
     }),
   }),
+  // Long transactions wait behind slow reads.
+  "resp/user/waiting-transactions": () => ({
+    cpuSeconds: 40,
+    async open(dial) {
+      const slow = await Promise.all(times(100, () => respUser(dial)));
+      for (let at = 0; at < 5; at++) slow.push(...(await Promise.all(times(100, () => respUser(dial)))));
+      const all = await Promise.all(times(40, () => respUser(dial)));
+      const body = join(command("MULTI"), repeat(command("EXISTS", ...Array(1000).fill("x")), 250));
+      return async () => {
+        for (const socket of slow) await send(socket.resume(), repeat(SLOW_READ, 16));
+        for (const socket of all) {
+          await send(socket, body);
+          let missing = 5 + 250 * 9;
+          for await (const { length } of socket.iterator({ destroyOnReturn: false }))
+            if ((missing -= length) <= 0) break;
+          await send(socket.resume(), command("EXEC"));
+        }
+      };
+    },
+  }),
   // Together, these pipelines would exceed the memory for clients.
   "resp/accident/pipelines": () => ({
     ...crowd(500, respUser, async (socket) => {

@@ -55,15 +55,16 @@ export function execute(
   const text = isShort ? OUT_OF_SPACE : forwardingRefusal(replica, command, senders);
   const refusal = text === undefined ? limit(command) : failed(text);
   const writer = command.user === "" ? replica : replica.connections.signedCommands;
-  const submission = { ...command, origin: originOf(replica, command.words) };
+  const submission = { ...command, origin: originOf(replica, command) };
   if (refusal !== undefined) answer(forwardedOf(refusal));
   else writer.submit(submission as Submission, (outcome) => answer(forwardedOf(outcome)));
 }
 
-function originOf(replica: RunningReplica, words: Words): object {
+function originOf(replica: RunningReplica, { user, words }: Command): object {
   if (isSubscriberReport(words)) return ORIGINS.subscribers;
   const command = replica.connections.names.find(words[0]);
-  return command?.flags.includes("overtakes") === true && command.name !== PART ? ORIGINS.reports : ORIGINS.commands;
+  const isReport = user === "" && command?.flags.includes("overtakes") === true && command.name !== PART;
+  return isReport ? ORIGINS.reports : ORIGINS.commands;
 }
 
 /**

@@ -20,6 +20,6 @@ export class AbandonedCommands {
   }
 
   isFullFor(user: string): boolean {
-    return !this.isEmpty && (this.#bytesByUser.get(user) ?? 0) * this.#bytesByUser.size > ABANDONED_BYTES_MAX;
+    return (this.#bytesByUser.get(user) ?? 0) * this.#bytesByUser.size > ABANDONED_BYTES_MAX;
   }
 }

@@ -31,12 +31,11 @@ export interface ConnectionLimits {
 export const DEFAULT_CONNECTION_LIMITS: ConnectionLimits = { pendingMax: 1024, pendingBytesMax: 1024 * 1024 };
 
 /**
- * Pipelines are short while more commands than this wait in the replica, or while the memory for clients is fuller than this.
- * Otherwise other users would wait behind them, and the gate would close clients that could have waited.
+ * While more commands than this wait in the replica, a connection may have only `CROWDED_SENT_MAX` there. Otherwise other users
+ * would wait behind long pipelines, and the gate would close clients that could have waited.
  */
 const CROWDED_COMMANDS = 32 * 1024;
-const CROWDED_FILL = 1 / 2;
-const CROWDED_PENDING_MAX = 16;
+const CROWDED_SENT_MAX = 16;
 
 export const DEFAULT_DEADLINE_MS = 10_000;
 
@@ -216,8 +215,8 @@ export class Connection {
    * overloaded.
    */
   get isFull(): boolean {
-    if (this.#pipeline.isResting) return true;
-    return this.pendingCount >= this.#pendingMax || this.pendingBytes >= this.#limits.pendingBytesMax;
+    if (this.#pipeline.isResting || this.#crowdsWith(CROWDED_SENT_MAX)) return true;
+    return this.pendingCount >= this.#limits.pendingMax || this.pendingBytes >= this.#limits.pendingBytesMax;
   }
 
   /**
@@ -225,14 +224,13 @@ export class Connection {
    * commands must be at most half of their limits, so that reading does not stop and start with every command.
    */
   get hasRoom(): boolean {
-    if (this.#pipeline.isResting) return false;
-    return this.pendingCount * 2 <= this.#pendingMax && this.pendingBytes * 2 <= this.#limits.pendingBytesMax;
+    if (this.#pipeline.isResting || this.#crowdsWith(CROWDED_SENT_MAX / 2)) return false;
+    return this.pendingCount * 2 <= this.#limits.pendingMax && this.pendingBytes * 2 <= this.#limits.pendingBytesMax;
   }
 
-  get #pendingMax(): number {
-    const { dueOutcomes, gate } = this.#replica.connections;
-    const isCrowded = dueOutcomes > CROWDED_COMMANDS || gate.memory.fill > CROWDED_FILL;
-    return isCrowded ? Math.min(CROWDED_PENDING_MAX, this.#limits.pendingMax) : this.#limits.pendingMax;
+  /** Only commands in the replica count, because their answers are certain to come, and to wake the connection. */
+  #crowdsWith(count: number): boolean {
+    return this.#pipeline.sentCount >= count && this.#replica.connections.dueOutcomes > CROWDED_COMMANDS;
   }
 
   /**

@@ -112,14 +112,16 @@ export class Entry implements PendingCommand {
   /** The function that produces the reply. Set only for commands that the server runs itself. */
   readonly make: Make | undefined;
   readonly local: LocalOptions | undefined;
-  readonly bytes: number;
+  bytes: number;
   /**
    * How the command was passed to the replica: `log` through the log, `barrier` as a linearizable read without the log, and
    * `none` if neither has happened.
    */
   way: "none" | "log" | "barrier" = "none";
-  /** Whether the replica has yet to report the outcome of the command, and if so, whether the client still waits for it. */
-  outcome: "not-due" | "awaited" | "abandoned" = "not-due";
+  /** Whether the replica has yet to report the outcome of the command. */
+  isDue = false;
+  /** The user for whom the command counts as abandoned, if it has timed out while it was due. */
+  abandonedBy: string | undefined;
   /** The work that remains to be done for the command in the `WorkQueue`. An answer discards it. */
   steps: (() => unknown)[] | undefined;
   /** Whether the command may change the state. */

@@ -59,6 +59,8 @@ export interface HandlerPipeline {
   refuse(pending: PendingCommand, text: string): void;
   /** Sends the command to the replica: through the log or, for most reads, without the log. */
   send(pending: PendingCommand, command: TableEntry): void;
+  /** Counts memory that the handler has moved into a command, such as the queued commands of a transaction. */
+  enlarge(pending: PendingCommand, bytes: number): void;
   /** Keeps later commands from starting until this command has its answer. */
   holdLater(pending: PendingCommand): void;
   /** Calls `start` when all earlier commands are answered. Later commands do not start until then. */

@@ -168,6 +168,16 @@ export class Pipeline implements HandlerPipeline {
     return bytes;
   }
 
+  /** The number of unanswered commands that are in the replica. */
+  get sentCount(): number {
+    return this.#openReads + this.#openWrites + this.#openLoggedReads;
+  }
+
+  get #hasAbandonedTooMuch(): boolean {
+    const { abandoned } = this.#shared;
+    return !abandoned.isEmpty && abandoned.isFullFor(this.#options.settings.actor);
+  }
+
   get isReplicaWriting(): boolean {
     return this.#shared.openWrites > 0;
   }
@@ -222,8 +232,7 @@ export class Pipeline implements HandlerPipeline {
     else if (entry.writes || this.#openWrites > 0 || (!stale && this.#handlersWrite && this.#mayLog(entry)))
       this.#submitBehindReads(entry, command);
     else if (stale ? this.queue.head !== entry : this.#openLoggedReads > 0) this.#readBehindAll(entry, command);
-    else if (this.#shared.abandoned.isFullFor(entry.user) && (!stale || this.#shared.work.isBehind))
-      this.#receive(entry, OVERLOADED);
+    else if (this.#hasAbandonedTooMuch && (!stale || this.#shared.work.isBehind)) this.#receive(entry, OVERLOADED);
     else if (stale) this.#readStale(entry);
     else {
       entry.way = "barrier";
@@ -232,6 +241,11 @@ export class Pipeline implements HandlerPipeline {
       const receive = (outcome: Outcome): void => this.#receiveRead(entry, outcome);
       this.#replica.read(this.#located(entry.words), receive, entry.user, entry.options.origin ?? this);
     }
+  }
+
+  enlarge(entry: Entry, bytes: number): void {
+    entry.bytes += bytes;
+    this.queue.bytes += bytes;
   }
 
   holdLater(entry: Entry): void {
@@ -404,7 +418,7 @@ export class Pipeline implements HandlerPipeline {
     if (entry.writes) this.#countWrite(1);
     else this.#openLoggedReads++;
     // The command has taken its place in its session, so that later ones cannot be applied without it.
-    if (this.#shared.abandoned.isFullFor(entry.user)) {
+    if (this.#hasAbandonedTooMuch) {
       this.#receive(entry, OVERLOADED);
       return;
     }
@@ -479,14 +493,14 @@ export class Pipeline implements HandlerPipeline {
   }
 
   #expectOutcome(entry: Entry): void {
-    entry.outcome = "awaited";
+    entry.isDue = true;
     this.#dueOutcomes++;
     this.#shared.dueOutcomes++;
   }
 
   #countOutcome(entry: Entry): void {
-    if (entry.outcome === "abandoned") this.#shared.abandoned.add(entry.user, -entry.bytes - PENDING_BYTES);
-    entry.outcome = "not-due";
+    if (entry.abandonedBy !== undefined) this.#shared.abandoned.add(entry.abandonedBy, -entry.bytes - PENDING_BYTES);
+    entry.isDue = false;
     this.#dueOutcomes--;
     this.#shared.dueOutcomes--;
     this.#releaseRemains();
@@ -499,7 +513,7 @@ export class Pipeline implements HandlerPipeline {
   }
 
   #receive(entry: Entry, outcome: Outcome): void {
-    if (entry.outcome !== "not-due") this.#countOutcome(entry);
+    if (entry.isDue) this.#countOutcome(entry);
     // The command was answered with an error before.
     if (entry.reply !== undefined) return;
     switch (outcome.kind) {
@@ -542,9 +556,9 @@ export class Pipeline implements HandlerPipeline {
   }
 
   #settleUnanswered(entry: Entry, why: string): void {
-    if (entry.outcome === "awaited" && !this.isClosed) {
-      entry.outcome = "abandoned";
-      this.#shared.abandoned.add(entry.user, entry.bytes + PENDING_BYTES);
+    if (entry.isDue && !this.isClosed) {
+      entry.abandonedBy = this.#options.settings.actor;
+      this.#shared.abandoned.add(entry.abandonedBy, entry.bytes + PENDING_BYTES);
     }
     if (entry.way === "none") this.#settle(entry, failed(neverSent(why)));
     else if (!entry.writes) this.#settle(entry, failed(readFailed(why)));

@@ -5,6 +5,7 @@ import {
   byteString,
   bytesOf,
   errorReply,
+  heldBytes,
   LAST_REVISION_QUERY,
   lastRevisionIn,
   locatedWords,
@@ -86,10 +87,11 @@ export class TransactionCommands {
     }
     if (command.name === "EXEC" && this.current.queuedCount > LONG_COMMANDS) this.#replica.beginPause?.();
     const { finish, holdsLater = false } = pending.options;
+    const queuedBytes = this.current.bytes;
     const step = this.current.take(pending.words.map(byteString), finish && { kind: "finish", finish, holdsLater });
     if (step.kind === "reply") pipeline.answer(pending, step.reply);
     else if (step.kind === "watch") this.#watch(pending, step.keys);
-    else if (step.kind === "submit") this.#exec(pending, step);
+    else if (step.kind === "submit") this.#exec(pending, step, queuedBytes);
     return step.kind !== "run";
   }
 
@@ -148,7 +150,7 @@ export class TransactionCommands {
     this.#watchedDatabase = this.current.isWatching && this.#watchedDatabase !== database ? "several" : database;
   }
 
-  #exec(pending: PendingCommand, step: Extract<TransactionStep<Work>, { kind: "submit" }>): void {
+  #exec(pending: PendingCommand, step: Extract<TransactionStep<Work>, { kind: "submit" }>, queuedBytes: number): void {
     const { access, connection, pipeline } = this.#context;
     if (step.isWatching && this.#watchedDatabase !== connection.database) {
       pipeline.answer(pending, NULL_ARRAY);
@@ -163,6 +165,7 @@ export class TransactionCommands {
       return;
     }
     pending.words = words;
+    pipeline.enlarge(pending, Math.max(queuedBytes, heldBytes(words)));
     const { placed } = step;
     if (placed.length > 0) pending.onReply = (reply) => this.#complete(pending, reply, placed);
     // The commands of the server run after the reply, and later commands must see their effects.

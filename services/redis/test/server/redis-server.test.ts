@@ -312,6 +312,20 @@ describe("Redis server", () => {
     expect(await (await connect()).run("GET", "a")).toBe('"1"');
   });
 
+  it("runs a pipeline without replies that is longer than the limit for unanswered commands", async () => {
+    const { connect, replica } = await openTestServer();
+    const submit = replica.submit.bind(replica);
+    replica.submit = (submission, answer) => void setTimeout(() => submit(submission, answer), 20);
+    const client = await connect();
+    client.send(
+      ["CLIENT", "REPLY", "OFF"],
+      ...Array(3000).fill(["INCR", "a"]),
+      ["CLIENT", "REPLY", "ON"],
+      ["GET", "a"],
+    );
+    expect([await client.reply(), await client.reply()]).toEqual(["OK", '"3000"']);
+  });
+
   it("supports CLIENT REPLY", async () => {
     const { connect } = await openTestServer();
     const client = await connect();
