@@ -1,4 +1,4 @@
-import { bytesOf, CommandError, type Reply } from "@quorate/machine";
+import { bytesOf, CommandError, NULL, type Reply } from "@quorate/machine";
 import { scaled, waitUntil } from "@quorate/test-kit";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
 import fc from "fast-check";
@@ -144,12 +144,27 @@ describe("Connection", () => {
     const reads = (count: number): string[] => Array(count).fill("GET a");
     reader!.send(...reads(16));
     blocked!.send("BLPOP jobs 0", ...reads(100));
+    const mixed = connect(manual.replica);
+    mixed.send("GET a", "SET a 1", ...reads(14));
     expect(reader!.connection.isFull).toBe(false);
     crowd!.send(...reads(32 * 1024));
     expect([reader!.connection.isFull, blocked!.connection.isFull]).toEqual([true, false]);
+    expect(mixed.connection.isFull).toBe(true);
     for (const one of manual.open.slice(0, 9)) manual.settle(one, replied("1"));
     expect(reader!.connection.hasRoom).toBe(true);
-    for (const each of [crowd, reader, blocked]) each!.connection.close();
+    for (const each of [crowd, reader, blocked, mixed]) each!.connection.close();
+  });
+
+  it("wakes its server when a command with others behind it begins to wait for a key", async () => {
+    const manual = new ManualReplica(createSoloReplica());
+    const onRested = vi.fn();
+    const { connection, send } = connect(manual.replica, { onRested });
+    connect(manual.replica).send("SET other 1");
+    send("BLMOVE jobs done LEFT LEFT 0", "GET a");
+    manual.settle(manual.open[1]!, { kind: "reply", reply: NULL, index: 1, block: undefined });
+    await waitUntil(() => onRested.mock.calls.length > 0);
+    expect(connection.pendingCount).toBe(2);
+    connection.close();
   });
 
   it("replaces secrets before it submits a command, and delays later commands meanwhile", async () => {

@@ -260,15 +260,36 @@ export const LOADS: Readonly<Record<string, () => Load>> = {
       };
     },
   }),
-  // Together, these pipelines would exceed the memory for clients.
+  // Each listing that waits behind slow reads must remember the keys that are created meanwhile.
+  "resp/user/waiting-keys": () => ({
+    cpuSeconds: 20,
+    storedBytes: 64 * MIB,
+    async open(dial) {
+      const listers: Duplex[] = [];
+      while (listers.length < 2300) listers.push(...(await Promise.all(times(100, () => respUser(dial)))));
+      const slow = listers.splice(0, 300);
+      const writer = await respUser(dial);
+      return async () => {
+        for (const socket of slow) await send(socket.resume(), repeat(SLOW_READ, 16));
+        for (const socket of listers) await send(socket.resume(), command("KEYS", "k*"));
+        await pause(1500);
+        for (const part of [0, 1])
+          await send(writer.resume(), command("MSET", ...times(50_000, (at) => [`k${part}.${at}`, ""]).flat()));
+      };
+    },
+  }),
+  // Together, these pipelines would exceed the memory for clients. In half of them, the later reads wait behind a write.
   "resp/accident/pipelines": () => ({
-    ...crowd(500, respUser, async (socket) => {
-      await send(socket, repeat(command("GET", "none"), 1000));
+    ...crowd(600, respUser, async (socket, at) => {
+      const read = command("GET", "none");
+      const second = at % 2 === 0 ? read : command("SET", "none", "1", "XX");
+      await send(socket, join(read, second, repeat(read, 998)));
       let missing = 1000 * "$-1\r\n".length;
       for await (const { length } of socket.iterator({ destroyOnReturn: false })) if ((missing -= length) === 0) return;
       throw new Error("replies are missing");
     }),
     mustFinish: true,
+    storedBytes: 32 * MIB,
   }),
   "resp/user/scripts": () => crowd(50, respUser, reading(SLOW_READ, 50)),
   "resp/user/subscriptions": () =>

@@ -16,7 +16,7 @@ const CONNECT_MS = 3000;
 const DELAYS_HANDSHAKES = "resp/accident/reconnects";
 const MEMBERS = scaled({ small: 1, all: 1, long: 3 });
 const NAMES = Object.keys(LOADS);
-const FILL_HEAP = NAMES.filter((name) => /\/(logged|transaction)-replies$/.test(name));
+const FILL_HEAP = NAMES.filter((name) => /\/((logged|transaction)-replies|waiting-keys)$/.test(name));
 const SAMPLE = {
   singly: { names: ["resp/accident/write-then-read", "resp/user/mixed-replies"], keys: 0 },
   together: {

@@ -31,11 +31,12 @@ export interface ConnectionLimits {
 export const DEFAULT_CONNECTION_LIMITS: ConnectionLimits = { pendingMax: 1024, pendingBytesMax: 1024 * 1024 };
 
 /**
- * While more commands than this wait in the replica, a connection may have only `CROWDED_SENT_MAX` there. Otherwise other users
- * would wait behind long pipelines, and the gate would close clients that could have waited.
+ * Pipelines are short while more commands than this wait in the replica, or while the memory for clients is fuller than this.
+ * Otherwise other users would wait behind long pipelines, and the gate would close clients that could have waited.
  */
 const CROWDED_COMMANDS = 32 * 1024;
-const CROWDED_SENT_MAX = 16;
+const CROWDED_FILL = 1 / 2;
+const CROWDED_PENDING_MAX = 16;
 
 export const DEFAULT_DEADLINE_MS = 10_000;
 
@@ -215,7 +216,7 @@ export class Connection {
    * overloaded.
    */
   get isFull(): boolean {
-    if (this.#pipeline.isResting || this.#crowdsWith(CROWDED_SENT_MAX)) return true;
+    if (this.#pipeline.isResting || this.#crowdsWith(CROWDED_PENDING_MAX)) return true;
     return this.pendingCount >= this.#limits.pendingMax || this.pendingBytes >= this.#limits.pendingBytesMax;
   }
 
@@ -224,13 +225,15 @@ export class Connection {
    * commands must be at most half of their limits, so that reading does not stop and start with every command.
    */
   get hasRoom(): boolean {
-    if (this.#pipeline.isResting || this.#crowdsWith(CROWDED_SENT_MAX / 2)) return false;
+    if (this.#pipeline.isResting || this.#crowdsWith(CROWDED_PENDING_MAX / 2)) return false;
     return this.pendingCount * 2 <= this.#limits.pendingMax && this.pendingBytes * 2 <= this.#limits.pendingBytesMax;
   }
 
-  /** Only commands in the replica count, because their answers are certain to come, and to wake the connection. */
+  /** Only a connection with a command in the replica pauses, because its outcome is certain to come, and to wake the connection. */
   #crowdsWith(count: number): boolean {
-    return this.#pipeline.sentCount >= count && this.#replica.connections.dueOutcomes > CROWDED_COMMANDS;
+    if (this.pendingCount < count || !this.#pipeline.awaitsReplica) return false;
+    const { dueOutcomes, gate } = this.#replica.connections;
+    return dueOutcomes > CROWDED_COMMANDS || gate.memory.fill > CROWDED_FILL;
   }
 
   /**

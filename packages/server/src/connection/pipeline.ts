@@ -168,9 +168,9 @@ export class Pipeline implements HandlerPipeline {
     return bytes;
   }
 
-  /** The number of unanswered commands that are in the replica. */
-  get sentCount(): number {
-    return this.#openReads + this.#openWrites + this.#openLoggedReads;
+  /** Whether an unanswered command is in the replica. */
+  get awaitsReplica(): boolean {
+    return this.#openReads + this.#openWrites + this.#openLoggedReads > 0;
   }
 
   get #hasAbandonedTooMuch(): boolean {
@@ -257,6 +257,8 @@ export class Pipeline implements HandlerPipeline {
   }
 
   suspend(entry: Entry): void {
+    // A connection that has paused for the outcome of this command gets no answer that would wake it.
+    if (entry.way !== "none" && this.queue.count > 1) queueMicrotask(() => this.#options.onRested());
     this.#countAnswered(entry);
     entry.way = "none";
     entry.dueAt = Infinity;
@@ -500,6 +502,7 @@ export class Pipeline implements HandlerPipeline {
 
   #countOutcome(entry: Entry): void {
     if (entry.abandonedBy !== undefined) this.#shared.abandoned.add(entry.abandonedBy, -entry.bytes - PENDING_BYTES);
+    entry.abandonedBy = undefined;
     entry.isDue = false;
     this.#dueOutcomes--;
     this.#shared.dueOutcomes--;

@@ -14,6 +14,7 @@ import {
 import {
   ACCESS_REVOKED,
   type HandlerContext,
+  type Outcome,
   type PendingCommand,
   type RunningReplica,
   type Words,
@@ -101,6 +102,8 @@ export class BlockingCommands {
     pipeline.holdLater(pending);
     pipeline.suspend(pending);
     const { database } = connection;
+    // The replica drops a read of this command once the command has ended.
+    const origin = { isClosed: false };
     const waiter = this.#waiters.add({
       command,
       words,
@@ -111,11 +114,13 @@ export class BlockingCommands {
         if (repeated !== words) pending.words = repeated.map(bytesOf);
         pipeline.resume(pending, command, isLocal);
       },
-      read: (query, answer) =>
-        this.#replica.read(locatedWords(database, query).map(bytesOf), (outcome) => {
+      read: (query, answer) => {
+        const receive = (outcome: Outcome): void => {
           if (outcome.kind === "reply") pending.index = Math.max(pending.index, outcome.index);
           answer(outcome.kind === "reply" ? outcome.reply : undefined);
-        }),
+        };
+        this.#replica.read(locatedWords(database, query).map(bytesOf), receive, "", origin);
+      },
       answer: (reply) => pipeline.answer(pending, reply),
     });
     this.#waiter = waiter;
@@ -132,6 +137,7 @@ export class BlockingCommands {
     };
     pending.onEnd = () => {
       this.#waiter = undefined;
+      origin.isClosed = true;
       clearTimeout(timer);
       waiter.end();
       stopObservingUser();

@@ -30,7 +30,8 @@ const PAGE_KEYS = "2000";
 const KEY_BYTES = 48;
 const PREFIX_PATTERN = /^([^*?[\\]*)\*$/;
 const FLUSHES: ReadonlySet<ByteString> = new Set(["flushall", "flushdb"]);
-const TOO_MANY = "OVERLOADED other clients of this replica list many keys; try again in a moment, or use SCAN";
+const TOO_MANY =
+  "OVERLOADED other clients of this replica list or create many keys; try again in a moment, or use SCAN";
 
 /** The total memory that the unfinished `KEYS` commands of all connections hold. */
 export interface ListedBytes {
@@ -76,6 +77,9 @@ class Listing {
    */
   readonly #changes: KeyChange[] = [];
   #bytes = 0;
+  #changeBytes = 0;
+  /** Whether changes were dropped because the listings of all connections have exceeded their memory. */
+  #isOverloaded = false;
   /**
    * Whether the listing of keys must restart from the beginning. The listing uses the change log to learn which of the keys that
    * it has found still exist. That is no longer possible if it has missed changes, or after SWAPDB.
@@ -95,7 +99,8 @@ class Listing {
     pending.onEnd = () => {
       this.#hasEnded = true;
       stopListening();
-      this.#count(-this.#bytes);
+      this.#takeChanges();
+      this.#clear();
     };
     pending.onReply = (reply) => {
       context.pipeline.suspend(pending);
@@ -114,17 +119,39 @@ class Listing {
   #receiveChanges(changes: readonly KeyChange[] | undefined): void {
     this.#isLost ||= changes === undefined;
     for (const change of changes ?? []) {
+      if (this.#isOverloaded) return;
       const { database, event, isNew, isRemoved, key } = change;
       if (event === "swapdb") this.#isLost ||= !isTenant(this.#database);
       else if (database !== this.#database) continue;
       else if (FLUSHES.has(event) || ((isNew || isRemoved) && key.startsWith(this.#parts.prefix)))
-        this.#changes.push(change);
+        this.#keepChange(change);
     }
+  }
+
+  #keepChange(change: KeyChange): void {
+    const bytes = KEY_BYTES + change.key.length;
+    this.#changes.push(change);
+    this.#changeBytes += bytes;
+    this.#parts.listed.total += bytes;
+    this.#isOverloaded = this.#exceedsSharedMemory;
+    if (this.#isOverloaded) this.#takeChanges();
+  }
+
+  #takeChanges(): readonly KeyChange[] {
+    this.#parts.listed.total -= this.#changeBytes;
+    this.#changeBytes = 0;
+    return this.#changes.splice(0);
+  }
+
+  /** Whether all listings hold too much, apart from the keys of this one, which the limit for a reply bounds. */
+  get #exceedsSharedMemory(): boolean {
+    const { listed, replica } = this.#parts;
+    return listed.total - this.#bytes > replica.machineConfig.replyBytesMax;
   }
 
   #receivePage(page: Reply): void {
     if (this.#hasEnded) return;
-    const { context, listed, pending, replica } = this.#parts;
+    const { context, pending, replica } = this.#parts;
     const [cursor, found] = page.kind === "array" ? page.items : [];
     if (cursor?.kind !== "bulk" || found?.kind !== "array") {
       context.pipeline.answer(pending, page);
@@ -137,7 +164,7 @@ class Listing {
     const { replyBytesMax } = replica.machineConfig;
     if (this.#bytes - KEY_BYTES * this.#keys.size > replyBytesMax)
       context.pipeline.answer(pending, kernelErrors.replyTooLarge.reply(replyBytesMax));
-    else if (listed.total - this.#bytes > replyBytesMax) context.pipeline.refuse(pending, TOO_MANY);
+    else if (this.#isOverloaded || this.#exceedsSharedMemory) context.pipeline.refuse(pending, TOO_MANY);
     else if (this.#isLost) {
       this.#isLost = false;
       this.#clear();
@@ -148,7 +175,7 @@ class Listing {
 
   #applyChanges(): void {
     const permissions = this.#parts.context.access.permissionsOf(this.#parts.pending.user);
-    for (const { event, isRemoved, key } of this.#changes.splice(0)) {
+    for (const { event, isRemoved, key } of this.#takeChanges()) {
       if (FLUSHES.has(event)) this.#clear();
       else if (isRemoved) this.#count(this.#keys.delete(key) ? -KEY_BYTES - key.length : 0);
       else if (permissions?.mayAccess(key, "any") !== false) this.#add(key);

@@ -326,6 +326,17 @@ describe("Redis server", () => {
     expect([await client.reply(), await client.reply()]).toEqual(["OK", '"3000"']);
   });
 
+  it("closes a client that has left while its last hidden reply was due", async () => {
+    const { connect, replica } = await openTestServer();
+    const submit = replica.submit.bind(replica);
+    replica.submit = (submission, answer) => void setTimeout(() => submit(submission, answer), 100);
+    const client = await connect();
+    client.send(["CLIENT", "REPLY", "OFF"], ["INCR", "a"]);
+    client.socket.end();
+    await waitUntil(() => client.socket.destroyed);
+    expect(await (await connect()).run("GET", "a")).toBe('"1"');
+  });
+
   it("supports CLIENT REPLY", async () => {
     const { connect } = await openTestServer();
     const client = await connect();
