@@ -126,6 +126,21 @@ describe("Connection", () => {
     expect(abandoned.isEmpty).toBe(true);
   });
 
+  it("counts the check of a blocking pop until the replica has ended it", () => {
+    const manual = new ManualReplica(createSoloReplica());
+    const { abandoned } = manual.replica.connections;
+    const { connection, send } = connect(manual.replica);
+    send("BLPOP jobs 0");
+    connection.close();
+    expect([manual.open.map(({ way }) => way), abandoned.isEmpty]).toEqual([["read"], false]);
+    manual.settle(manual.open[0]!, { kind: "refused", reason: "stopping" });
+    expect(abandoned.isEmpty).toBe(true);
+    abandoned.add("", HELD_BYTES_MAX);
+    const refused = connect(manual.replica);
+    refused.send("BLPOP jobs 0");
+    expect([manual.open, refused.answers[0]?.text.split(" ")[0]]).toEqual([[], "OVERLOADED"]);
+  });
+
   it("counts the commands of a transaction until EXEC is answered", () => {
     const manual = new ManualReplica(createSoloReplica());
     const { answer, connection, send } = connect(manual.replica);

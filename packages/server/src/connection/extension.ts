@@ -2,7 +2,7 @@
 // commands behave the same through all servers and through `call`.
 import type { Reply, TableEntry } from "@quorate/machine";
 import type { Access } from "../access/access.ts";
-import type { Words } from "../replica-api.ts";
+import type { Outcome, Words } from "../replica-api.ts";
 import type { LocalOptions, Make, PendingCommand } from "./entry.ts";
 
 /** A function that creates, for one client connection, the object with which a service intercepts that connection's commands. */
@@ -61,6 +61,8 @@ export interface HandlerPipeline {
   send(pending: PendingCommand, command: TableEntry): void;
   /** Counts memory that the handler has moved into a command, such as the queued commands of a transaction. */
   enlarge(pending: PendingCommand, bytes: number): void;
+  /** Runs a linearizable read as the system, for a command that waits. The read is refused if that command has ended by then. */
+  readAside(pending: PendingCommand, words: Words, receive: (outcome: Outcome) => void): void;
   /** Keeps later commands from starting until this command has its answer. */
   holdLater(pending: PendingCommand): void;
   /** Calls `start` when all earlier commands are answered. Later commands do not start until then. */

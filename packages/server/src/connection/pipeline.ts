@@ -19,6 +19,7 @@ import {
   bytesOf,
   CommandError,
   databasePrefix,
+  heldBytes,
   isRejected,
   isTenant,
   NULL,
@@ -246,6 +247,27 @@ export class Pipeline implements HandlerPipeline {
   enlarge(entry: Entry, bytes: number): void {
     entry.bytes += bytes;
     this.queue.bytes += bytes;
+  }
+
+  readAside(entry: Entry, words: Words, receive: (outcome: Outcome) => void): void {
+    if (this.#hasAbandonedTooMuch) {
+      receive(OVERLOADED);
+      return;
+    }
+    // The read can outlive its command, so it counts as abandoned from the start.
+    const { abandoned } = this.#shared;
+    const { actor } = this.#options.settings;
+    const bytes = heldBytes(words) + entry.bytes + PENDING_BYTES;
+    abandoned.add(actor, bytes);
+    const answer = (outcome: Outcome): void => {
+      abandoned.add(actor, -bytes);
+      receive(outcome);
+    };
+    this.#replica.read(words, answer, "", {
+      get isClosed() {
+        return entry.reply !== undefined;
+      },
+    });
   }
 
   holdLater(entry: Entry): void {

@@ -11,14 +11,7 @@ import {
   type TableEntry,
   waitingTime,
 } from "@quorate/machine";
-import {
-  ACCESS_REVOKED,
-  type HandlerContext,
-  type Outcome,
-  type PendingCommand,
-  type RunningReplica,
-  type Words,
-} from "@quorate/server";
+import { ACCESS_REVOKED, type HandlerContext, type PendingCommand, type Words } from "@quorate/server";
 
 /** The longest delay that `setTimeout` supports. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
@@ -30,15 +23,13 @@ export class BlockingCommands {
   onWait: (() => void) | undefined;
   /** Called with the words for all further attempts of an unanswered command, such as XREAD with an id instead of `$`. */
   onRewrite: ((words: readonly ByteString[]) => void) | undefined;
-  readonly #replica: RunningReplica;
   readonly #waiters: KeyWaiters;
   readonly #context: HandlerContext;
   /** The blocking command that has started and is not yet answered. */
   #waiter: KeyWaiter | undefined;
   #isLeaving = false;
 
-  constructor(replica: RunningReplica, waiters: KeyWaiters, context: HandlerContext) {
-    this.#replica = replica;
+  constructor(waiters: KeyWaiters, context: HandlerContext) {
     this.#waiters = waiters;
     this.#context = context;
   }
@@ -102,8 +93,6 @@ export class BlockingCommands {
     pipeline.holdLater(pending);
     pipeline.suspend(pending);
     const { database } = connection;
-    // The replica drops a read of this command once the command has ended.
-    const origin = { isClosed: false };
     const waiter = this.#waiters.add({
       command,
       words,
@@ -114,13 +103,11 @@ export class BlockingCommands {
         if (repeated !== words) pending.words = repeated.map(bytesOf);
         pipeline.resume(pending, command, isLocal);
       },
-      read: (query, answer) => {
-        const receive = (outcome: Outcome): void => {
+      read: (query, answer) =>
+        pipeline.readAside(pending, locatedWords(database, query).map(bytesOf), (outcome) => {
           if (outcome.kind === "reply") pending.index = Math.max(pending.index, outcome.index);
           answer(outcome.kind === "reply" ? outcome.reply : undefined);
-        };
-        this.#replica.read(locatedWords(database, query).map(bytesOf), receive, "", origin);
-      },
+        }),
       answer: (reply) => pipeline.answer(pending, reply),
     });
     this.#waiter = waiter;
@@ -137,7 +124,6 @@ export class BlockingCommands {
     };
     pending.onEnd = () => {
       this.#waiter = undefined;
-      origin.isClosed = true;
       clearTimeout(timer);
       waiter.end();
       stopObservingUser();

@@ -29,7 +29,7 @@ export class RedisHandler implements ConnectionHandler {
   constructor(replica: RunningReplica, waiters: KeyWaiters, listed: ListedBytes, context: HandlerContext) {
     this.#takeKeys = (pending) => takePrefixKeys(pending, replica, context, listed);
     this.transactions = new TransactionCommands(replica, context);
-    this.blocking = new BlockingCommands(replica, waiters, context);
+    this.blocking = new BlockingCommands(waiters, context);
   }
 
   static of({ handlers }: Connection): RedisHandler {

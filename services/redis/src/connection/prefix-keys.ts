@@ -10,6 +10,7 @@ import {
   byteString,
   bytesOf,
   copyOf,
+  errorReply,
   isTenant,
   type KeyChange,
   kernelErrors,
@@ -28,6 +29,8 @@ const PAGE_KEYS = "2000";
  * name.
  */
 const KEY_BYTES = 48;
+/** The measured memory of a change that waits for the next page, in addition to its key. */
+const CHANGE_BYTES = 170;
 const PREFIX_PATTERN = /^([^*?[\\]*)\*$/;
 const FLUSHES: ReadonlySet<ByteString> = new Set(["flushall", "flushdb"]);
 const TOO_MANY =
@@ -119,7 +122,7 @@ class Listing {
   #receiveChanges(changes: readonly KeyChange[] | undefined): void {
     this.#isLost ||= changes === undefined;
     for (const change of changes ?? []) {
-      if (this.#isOverloaded) return;
+      if (this.#isOverloaded || this.#hasEnded) return;
       const { database, event, isNew, isRemoved, key } = change;
       if (event === "swapdb") this.#isLost ||= !isTenant(this.#database);
       else if (database !== this.#database) continue;
@@ -129,7 +132,7 @@ class Listing {
   }
 
   #keepChange(change: KeyChange): void {
-    const bytes = KEY_BYTES + change.key.length;
+    const bytes = CHANGE_BYTES + change.key.length;
     this.#changes.push(change);
     this.#changeBytes += bytes;
     this.#parts.listed.total += bytes;
@@ -164,7 +167,7 @@ class Listing {
     const { replyBytesMax } = replica.machineConfig;
     if (this.#bytes - KEY_BYTES * this.#keys.size > replyBytesMax)
       context.pipeline.answer(pending, kernelErrors.replyTooLarge.reply(replyBytesMax));
-    else if (this.#isOverloaded || this.#exceedsSharedMemory) context.pipeline.refuse(pending, TOO_MANY);
+    else if (this.#isOverloaded || this.#exceedsSharedMemory) context.pipeline.answer(pending, errorReply(TOO_MANY));
     else if (this.#isLost) {
       this.#isLost = false;
       this.#clear();

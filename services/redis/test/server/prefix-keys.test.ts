@@ -27,10 +27,19 @@ async function openFilled() {
       void writer.replies(commands.length).then(() => read(...request));
     });
   };
-  return { hits: names.filter((name) => name.startsWith("hit")).sort(), meanwhile, reader, writer };
+  return { hits: names.filter((name) => name.startsWith("hit")).sort(), meanwhile, reader, replica, writer };
 }
 
 describe("KEYS with a prefix", () => {
+  it("is refused if the keys that are created between two pages exceed the memory for listings", async () => {
+    const { hits, meanwhile, reader, replica } = await openFilled();
+    vi.spyOn(replica, "machineConfig", "get").mockReturnValue({ ...replica.machineConfig, replyBytesMax: 10_000 });
+    const names = Array.from({ length: 100 }, (_, at) => `hit:new${at}`);
+    meanwhile(["MSET", ...names.flatMap((name) => [name, "1"])]);
+    expect(await reader.run("KEYS", "hit:*")).toMatch(/^-TRYAGAIN OVERLOADED/);
+    expect(namesIn(await reader.run("KEYS", "hit:*"))).toEqual([...hits, ...names].sort());
+  });
+
   it("works in a database that exceeds the step limit, between the commands before and after it", async () => {
     const { hits, reader } = await openFilled();
     expect(await reader.run("KEYS", "h?t:*")).toMatch(/^-ERR .*steps/);
