@@ -122,6 +122,10 @@ describe("Connection", () => {
     expect([codes, manual.open.length]).toEqual([["1", "OVERLOADED", "OVERLOADED"], 2]);
     const { abandoned } = manual.replica.connections;
     expect(abandoned.isFullFor("other")).toBe(false);
+    abandoned.add("other", 1000);
+    manual.settle(manual.open[0]!, replied("late"));
+    expect(abandoned.isFullFor("")).toBe(false);
+    abandoned.add("other", -1000);
     for (const one of manual.open) manual.settle(one, replied("late"));
     expect(abandoned.isEmpty).toBe(true);
   });
@@ -139,6 +143,22 @@ describe("Connection", () => {
     const refused = connect(manual.replica);
     refused.send("BLPOP jobs 0");
     expect([manual.open, refused.answers[0]?.text.split(" ")[0]]).toEqual([[], "OVERLOADED"]);
+  });
+
+  it("answers thousands of sleeping pops, although the replica refuses each one as soon as it wakes", async () => {
+    const replica = createSoloReplica();
+    const sleepers = Array.from({ length: 2000 }, () => connect(replica));
+    for (const { send } of sleepers) send("BLPOP jobs 0");
+    await waitUntil(() => replica.connections.abandoned.isEmpty);
+    const submit = replica.submit.bind(replica);
+    replica.submit = (submission, answer) => {
+      if (Buffer.from(submission.words[0]!).toString() === "BLPOP") answer({ kind: "refused", reason: "no-quorum" });
+      else submit(submission, answer);
+    };
+    const pusher = connect(replica);
+    pusher.send("RPUSH jobs x");
+    expect(await pusher.texts(1)).toEqual(["1"]);
+    await waitUntil(() => sleepers.every(({ answers }) => answers.length === 1));
   });
 
   it("counts the commands of a transaction until EXEC is answered", () => {

@@ -303,7 +303,7 @@ export class KeyWaiter {
     const wasWoken = this.#state === "woken" || (this.#state === "first" && this.#isOffered);
     this.#leave("ended");
     this.#waiters.remove(this);
-    if (wasWoken) this.#waiters.wakeFor(this.names);
+    if (wasWoken) this.#waiters.wakeInPlaceOf(this);
   }
 
   #leave(next: "asleep" | "ended"): void {
@@ -378,6 +378,8 @@ export class KeyWaiters {
   #stopListening: (() => void) | undefined;
   #numbered = 0;
   #waits = 0;
+  /** The ended commands whose successors `wakeInPlaceOf` is waking, or has yet to wake. */
+  readonly #ended: KeyWaiter[] = [];
   /** The number of blocking commands that write, such as pops, that were woken and have no reply yet. */
   running = 0;
 
@@ -442,6 +444,19 @@ export class KeyWaiters {
     for (const word of words.slice(1, SEARCHED_WORDS_MAX))
       if (word.length <= SEARCHED_BYTES_MAX) named.add(this.#byKey.get(nameOfKey(database, byteString(word))));
     for (const waiting of named) oldestAsleep(waiting ?? [])?.popEarly();
+  }
+
+  /**
+   * Wakes the successors of a woken command that has ended. The replica may refuse each of them immediately, so a recursion would
+   * overflow the stack.
+   */
+  wakeInPlaceOf(waiter: KeyWaiter): void {
+    if (this.#ended.push(waiter) > 1) return;
+    try {
+      for (const { names } of this.#ended) this.wakeFor(names);
+    } finally {
+      this.#ended.length = 0;
+    }
   }
 
   /**

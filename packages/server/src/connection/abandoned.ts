@@ -2,11 +2,12 @@
 // free that memory, so it lies outside of the gate's account, and has a limit that refuses new commands instead.
 import { HELD_BYTES_MAX } from "../client-memory.ts";
 
-/** The limit is divided equally among the users that have abandoned commands. */
+/** Above this limit, a user is refused if it has more than an equal part of the limit. */
 const ABANDONED_BYTES_MAX = HELD_BYTES_MAX / 2;
 
 export class AbandonedCommands {
   readonly #bytesByUser = new Map<string, number>();
+  #bytes = 0;
 
   get isEmpty(): boolean {
     return this.#bytesByUser.size === 0;
@@ -15,11 +16,13 @@ export class AbandonedCommands {
   /** Adds to the memory of a user's abandoned commands, or subtracts from it. */
   add(user: string, bytes: number): void {
     const sum = (this.#bytesByUser.get(user) ?? 0) + bytes;
+    this.#bytes += bytes;
     if (sum === 0) this.#bytesByUser.delete(user);
     else this.#bytesByUser.set(user, sum);
   }
 
   isFullFor(user: string): boolean {
+    if (this.#bytes <= ABANDONED_BYTES_MAX) return false;
     return (this.#bytesByUser.get(user) ?? 0) * this.#bytesByUser.size > ABANDONED_BYTES_MAX;
   }
 }

@@ -66,6 +66,8 @@ const GRACE_MS = 5000;
 const BLOCK_MS = 1000;
 /** The measured memory of the objects and callbacks with which a command waits in a replica, in addition to its words. */
 const PENDING_BYTES = 640;
+/** The measured memory of a closed connection that a read of `readAside` keeps alive. */
+const ASIDE_BYTES = 4096;
 
 /**
  * The state of a connection's pipeline, which determines whether the next command may start. It may only in the state `open`. In
@@ -257,7 +259,7 @@ export class Pipeline implements HandlerPipeline {
     // The read can outlive its command, so it counts as abandoned from the start.
     const { abandoned } = this.#shared;
     const { actor } = this.#options.settings;
-    const bytes = heldBytes(words) + entry.bytes + PENDING_BYTES;
+    const bytes = heldBytes(words) + entry.bytes + ASIDE_BYTES;
     abandoned.add(actor, bytes);
     const answer = (outcome: Outcome): void => {
       abandoned.add(actor, -bytes);

@@ -50,6 +50,7 @@ export class EntryQueue {
   empty(): readonly Entry[] {
     const all: Entry[] = [];
     for (let entry = this.#head; entry !== undefined; entry = entry.next) all.push(entry);
+    for (const entry of all) entry.next = undefined;
     this.#head = undefined;
     this.#tail = undefined;
     this.#parked = undefined;
