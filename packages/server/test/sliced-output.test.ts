@@ -1,6 +1,8 @@
 import type { Socket } from "node:net";
 import { Writable } from "node:stream";
 import { finished } from "node:stream/promises";
+import { setFlagsFromString } from "node:v8";
+import { runInNewContext } from "node:vm";
 import fc from "fast-check";
 import { expect, it } from "vitest";
 import { sliceOutput } from "../src/socket-input.ts";
@@ -28,4 +30,35 @@ it("sends all output in order and in slices", async () => {
       expect(writes.filter(({ length }) => length > SLICE_BYTES)).toEqual([]);
     }),
   );
+});
+
+it.each([
+  ["one text", 1, true],
+  ["several texts", 2, true],
+  ["several buffers", 2, false],
+])("keeps the bytes of %s only once while the peer does not read", (_, count, isText) => {
+  const bytes = 32 * 2 ** 20;
+  setFlagsFromString("--expose-gc");
+  const collect: () => void = runInNewContext("gc");
+  const keptBytes = (): number => {
+    // Only the second collection is sure to find the buffers of the first one freed.
+    collect();
+    collect();
+    const { external, heapUsed } = process.memoryUsage();
+    return external + heapUsed;
+  };
+  const unfinished: unknown[] = [];
+  const write = (...args: unknown[]): void => void unfinished.push(args);
+  const socket = new Writable({ decodeStrings: false, write, writev: write });
+  sliceOutput(socket as Socket, SLICE_BYTES, () => {});
+  const writePart = (): void => {
+    const part = Buffer.alloc(bytes / count);
+    socket.write(isText ? part.toString("latin1") : part, "latin1");
+  };
+  const before = keptBytes();
+  if (count > 1) socket.cork();
+  for (let written = 0; written < count; written++) writePart();
+  socket.uncork();
+  expect((keptBytes() - before) / bytes).toBeCloseTo(1, 1);
+  expect([socket.writableLength, unfinished.length]).toEqual([bytes, 1]);
 });
