@@ -119,8 +119,8 @@ function sizing(tables: Tables): string {
     ["`SET`, 64 connections", "rates", /^writes, 64 connections \d/],
     ["`SET`, pipelined", "rates", /^writes, 64 connections ×/],
     ["`GET`, 64 connections", "rates", /^reads, 64/],
-    ["etcd put", "etcd: rates", /^put/],
-    ["etcd range", "etcd: rates", /^range/],
+    ["etcd put, 48 connections", "etcd: rates", /^put, 48 /],
+    ["etcd range, 48 connections", "etcd: rates", /^range, 48 /],
     ["BullMQ job", "jobs", /^50 /],
     ["ERC-20 transfer, four members", "ledger", /^ERC-20 transfer 64/],
   ] as const;
@@ -146,7 +146,7 @@ interface SummaryRow {
 }
 
 /** Returns the rows of the READMEs. They include the largest loss of the overview against etcd, and that against Redis. */
-function summaryRows(tables: Tables): readonly SummaryRow[] {
+function summaryRows(tables: Tables, language: 0 | 1): readonly SummaryRow[] {
   const rates = (name: string, row: RegExp, peer: string, protocol = "Redis") => ({
     protocol,
     figures: ["Quorate", peer].map((system) => tables.figure(name, row, `${system}: per second`)),
@@ -167,10 +167,18 @@ function summaryRows(tables: Tables): readonly SummaryRow[] {
     },
     {
       labels: [
-        "time until that member serves again, at half of each system's own highest rate, ms",
-        "该成员恢复服务所需的时间，各系统的负载为其自身最高速率的一半，毫秒",
+        "time until that member serves again, at 2,000 writes a second, ms",
+        "该成员恢复服务所需的时间，负载为每秒 2,000 次写入，毫秒",
       ],
       ...afterKill("it serves again after, ms"),
+    },
+    {
+      labels: ["mean latency of a write in five regions, simulated, ms", "五个区域中写入的平均延迟，模拟，毫秒"],
+      protocol: "–",
+      figures: ["window of 16", "best leader"].map((column) =>
+        tables.figure("regions: cases", /^five regions \d/, column),
+      ),
+      peer: ["ideal leader", "理想的领导者"][language]!,
     },
     {
       labels: ["writes per second, 64 connections", "每秒写入，64 个连接"],
@@ -178,13 +186,12 @@ function summaryRows(tables: Tables): readonly SummaryRow[] {
     },
     { labels: ["writes per second, 1 connection", "每秒写入，1 个连接"], ...rates("rates", /^writes, 1 /, "etcd") },
     {
-      labels: ["puts per second, 64 callers on 3 connections", "每秒 put，64 个调用方共用 3 个连接"],
-      ...rates("etcd: rates", /^put/, "etcd", "etcd"),
+      labels: ["puts per second, 48 connections", "每秒 put，48 个连接"],
+      ...rates("etcd: rates", /^put, 48 /, "etcd", "etcd"),
     },
-    { labels: ["writes per second, 1 connection", "每秒写入，1 个连接"], ...rates("rates", /^writes, 1 /, "Redis") },
     {
-      labels: ["BullMQ jobs per second, 50 at once", "每秒 BullMQ 任务，并发 50 个"],
-      ...rates("jobs", /^50 /, "Redis"),
+      labels: ["writes per second, 64 connections with pipelines", "每秒写入，64 个连接，使用流水线"],
+      ...rates("rates", /^writes, 64 connections ×/, "Redis"),
     },
     {
       labels: ["ledger transactions per second, 64 clients", "每秒账本交易，64 个客户端"],
@@ -197,7 +204,7 @@ function summaryRows(tables: Tables): readonly SummaryRow[] {
 
 /** Returns the benchmark summary table of the READMEs, in English (`language` 0) or in Chinese (1). */
 function summary(tables: Tables, language: 0 | 1): string {
-  const lines = summaryRows(tables).map(({ figures, labels, peer, protocol }) => {
+  const lines = summaryRows(tables, language).map(({ figures, labels, peer, protocol }) => {
     const best = labels[0].endsWith(", ms") ? Math.min(...figures) : Math.max(...figures);
     const [own, other] = figures.map((figure) =>
       figure === best ? `**${printNumber(figure)}**` : printNumber(figure),
