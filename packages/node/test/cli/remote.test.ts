@@ -1,12 +1,19 @@
 // `quorate call`, `status` and `explain` against an HTTP server.
+import { execFile } from "node:child_process";
+import { readdirSync } from "node:fs";
 import { createServer, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
+import { join } from "node:path";
+import { promisify } from "node:util";
 import { httpService } from "@quorate/http";
 import { bytesOf } from "@quorate/machine";
 import { type ClientServer, createAccess } from "@quorate/server";
+import { temporaryDirectory } from "@quorate/test-kit";
 import { testHost } from "@quorate/test-kit/host";
+import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
 import { afterEach, describe, expect, it } from "vitest";
+import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { start } from "./run.ts";
 
 const opened: ClientServer[] = [];
@@ -249,4 +256,16 @@ describe("explain", () => {
     const { ask } = await place();
     expect((await ask("explain")).stdout).not.toBe("");
   });
+});
+
+// Seed 961848566 of the Byzantine soak found this. Only the first connection of a process shows it.
+it("reports a replica that closes the connection at once, as it does after a freeze", async () => {
+  const url = await serve(() => undefined);
+  servers.at(-1)!.on("connection", (socket) => socket.destroy());
+  const [program, ...command] = await quorateCommand();
+  const folder = temporaryDirectory();
+  await expect(
+    promisify(execFile)(program!, [...command, "backup", join(folder, "backup"), "--url", url]),
+  ).rejects.toMatchObject({ code: EXIT.unavailable, stderr: expect.stringContaining(`no response from ${url}`) });
+  expect(readdirSync(folder)).toEqual([]);
 });

@@ -123,7 +123,8 @@ export class Remote {
       try {
         const headers = { ...this.#headers, ...init.headers };
         const signal = AbortSignal.timeout(timeoutMs);
-        return { response: await this.#send(`${url}${path}`, { ...init, headers, signal, redirect: "error" }), url };
+        const response = this.#send(`${url}${path}`, { ...init, headers, signal, redirect: "error" });
+        return { response: await orLost(response), url };
       } catch (error) {
         if (error instanceof RemoteError) throw error;
         const remedy = certificateRemedy(causeCode(error));
@@ -139,6 +140,18 @@ export class Remote {
       : "start a cluster with quorate local, or name a replica with --url";
     throw new RemoteError("unavailable", `cannot connect to ${where}${reasonOf(refusal)}; ${todo}`, refusal);
   }
+}
+
+/**
+ * Rejects if the process has nothing left to wait for. On Node.js 20, `fetch` does not notice that a server closes the first
+ * connection immediately, as a replica does after a freeze. The process would then end without a message.
+ */
+function orLost(response: Promise<Response>): Promise<Response> {
+  return new Promise((resolve, reject) => {
+    const lose = (): void => reject(new Error("the connection has closed"));
+    process.once("beforeExit", lose);
+    void response.then(resolve, reject).finally(() => process.off("beforeExit", lose));
+  });
 }
 
 function noResponse(url: string, error: unknown, isRead: boolean): RemoteError {
