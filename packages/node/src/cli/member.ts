@@ -177,7 +177,12 @@ async function change(wanted: MemberChange, options: Options, context: Context):
   context.stdout(
     options.json ? `${JSON.stringify(changed)}\n` : printChanged(request, changed, commandName(context.env)),
   );
-  if (options.wait === true) await showProgress(remote, changed, context);
+  if (options.wait !== true) return;
+  await showProgress(remote, changed, context).catch((error: unknown) => {
+    if (!(error instanceof RemoteError && error.code === "unavailable")) throw error;
+    const message = `the invitation stands, and quorate member list shows its progress: ${error.message}`;
+    throw new RemoteError("failed-after-effect", message, error);
+  });
 }
 
 /**

@@ -7,13 +7,14 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { httpService } from "@quorate/http";
 import { bytesOf } from "@quorate/machine";
-import { type ClientServer, createAccess } from "@quorate/server";
+import { type ClientServer, createAccess, printJoinToken } from "@quorate/server";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { testHost } from "@quorate/test-kit/host";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
 import { afterEach, describe, expect, it } from "vitest";
 import { EXIT } from "../../src/cli/base/exit-code.ts";
+import { Remote } from "../../src/cli/base/remote.ts";
 import { start } from "./run.ts";
 
 const opened: ClientServer[] = [];
@@ -256,6 +257,50 @@ describe("explain", () => {
     const { ask } = await place();
     expect((await ask("explain")).stdout).not.toBe("");
   });
+});
+
+it.each([
+  ["call SET a 1", EXIT.indeterminate],
+  ["status", EXIT.unavailable],
+  ["backup FILE", EXIT.unavailable],
+])("%s exits %i if the connection is lost in the middle of the response", async (line, expected) => {
+  const url = await serve((request, response) => response.write("{", () => request.socket.end()));
+  const folder = temporaryDirectory();
+  const [verb, ...words] = line.split(" ").map((word) => (word === "FILE" ? join(folder, "backup") : word));
+  const { code, stderr } = await askAt(url, verb!, ...words);
+  expect([code, stderr]).toEqual([expected, expect.stringContaining(`no response from ${url}`)]);
+  expect(readdirSync(folder)).toEqual([]);
+});
+
+it("says that an invitation stands if the replica fails while the command waits for the new member", async () => {
+  const zeros = new Uint8Array(32);
+  const addresses = [{ host: "127.0.0.1", port: 9001 }];
+  const token = printJoinToken({
+    seed: zeros,
+    genesisHash: zeros,
+    certificatesHash: zeros,
+    epoch: 0,
+    name: "r4",
+    addresses,
+  });
+  const url = await serve((request, response) => {
+    if (request.method === "GET") request.socket.destroy();
+    else response.end(JSON.stringify({ epoch: 0, invitation: { name: "r4", token, expiresAt: 0 } }));
+  });
+  const { code, output } = start(["member", "add", "r4", "--wait", "--json", "--url", url]);
+  expect([await code, output.stderr]).toEqual([
+    EXIT.failedAfterEffect,
+    expect.stringContaining("the invitation stands"),
+  ]);
+});
+
+it("adds one listener to the process for any number of requests, and removes it", async () => {
+  const remote = new Remote({ url: await serve((_, response) => response.end("1")) }, {});
+  const before = process.listenerCount("beforeExit");
+  const responses = Promise.all(Array.from({ length: 32 }, () => remote.get("/")));
+  expect(process.listenerCount("beforeExit")).toBe(before + 1);
+  await responses;
+  expect(process.listenerCount("beforeExit")).toBe(before);
 });
 
 // Seed 961848566 of the Byzantine soak found this. Only the first connection of a process shows it.

@@ -47,6 +47,7 @@ const BY_ERROR_CODE: ReadonlyMap<string, number> = new Map([
   ["key-exists", EXIT.configuration],
   ["corruption", EXIT.corruption],
   ["data-directory-in-use", EXIT.dataDirectoryInUse],
+  ["failed-after-effect", EXIT.failedAfterEffect],
 ]);
 
 /** The exit code for a thrown error. */

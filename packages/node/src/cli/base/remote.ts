@@ -28,6 +28,7 @@ type RemoteErrorCode =
   | "not-allowed"
   | "not-found"
   | "needs-force"
+  | "failed-after-effect"
   | "failed";
 
 export class RemoteError extends Error {
@@ -104,13 +105,14 @@ export class Remote {
   /** Sends a GET request, and returns the body of the response as a stream. */
   async download(path: string): Promise<Readable> {
     const { response, url } = await this.#fetch(path, { method: "GET" }, DOWNLOAD_MS);
-    if (response.ok && response.body !== null) return Readable.fromWeb(response.body as ReadableStream);
-    throw problemError({ status: response.status, body: await readJson(response), url });
+    if (response.ok && response.body !== null)
+      return Readable.from(downloaded(response.body as ReadableStream, url), { objectMode: false });
+    throw problemError({ status: response.status, body: await readJson(response, url, true), url });
   }
 
   async #request(path: string, init: RequestInit): Promise<RemoteResponse> {
     const { response, url } = await this.#fetch(path, init, TIMEOUT_MS);
-    return { status: response.status, body: await readJson(response), url };
+    return { status: response.status, body: await readJson(response, url, init.method === "GET"), url };
   }
 
   async #fetch(
@@ -142,16 +144,35 @@ export class Remote {
   }
 }
 
+/** The functions that reject the requests in `orLost`. They share one listener, because Node.js warns about more than ten. */
+const waiting = new Set<(error: Error) => void>();
+
+function loseWaiting(): void {
+  for (const reject of waiting) reject(new Error("the connection has closed"));
+}
+
 /**
  * Rejects if the process has nothing left to wait for. On Node.js 20, `fetch` does not notice that a server closes the first
  * connection immediately, as a replica does after a freeze. The process would then end without a message.
  */
-function orLost(response: Promise<Response>): Promise<Response> {
-  return new Promise((resolve, reject) => {
-    const lose = (): void => reject(new Error("the connection has closed"));
-    process.once("beforeExit", lose);
-    void response.then(resolve, reject).finally(() => process.off("beforeExit", lose));
-  });
+async function orLost(response: Promise<Response>): Promise<Response> {
+  let reject!: (error: Error) => void;
+  const lost = new Promise<never>((_, rejectLost) => (reject = rejectLost));
+  if (waiting.add(reject).size === 1) process.on("beforeExit", loseWaiting);
+  try {
+    return await Promise.race([response, lost]);
+  } finally {
+    waiting.delete(reject);
+    if (waiting.size === 0) process.off("beforeExit", loseWaiting);
+  }
+}
+
+async function* downloaded(body: ReadableStream, url: string): AsyncGenerator<Uint8Array> {
+  try {
+    yield* body;
+  } catch (error) {
+    throw noResponse(url, error, true);
+  }
 }
 
 function noResponse(url: string, error: unknown, isRead: boolean): RemoteError {
@@ -190,8 +211,10 @@ export function readUrl(text: string): string {
   return url.href.replace(/\/$/, "");
 }
 
-async function readJson(response: Response): Promise<unknown> {
-  const text = await response.text();
+async function readJson(response: Response, url: string, isRead: boolean): Promise<unknown> {
+  const text = await response.text().catch((error: unknown) => {
+    throw noResponse(url, error, isRead);
+  });
   try {
     return JSON.parse(text);
   } catch {

@@ -22,8 +22,8 @@ export async function takeBackup({ cluster, encryptionFile, entry }: Replicas, i
   writeFileSync(key, KEYS.admin.pem, { mode: 0o600 });
   const options = ["--url", cluster.httpUrl(index), "--user-key", key, "--encryption-file", encryptionFile];
   await promisify(execFile)(process.execPath, [entry, "backup", file, ...options]).catch(({ code, stderr }) => {
-    // `terminated`: the replica has ended during the download. `in time`: it was frozen during the request.
-    const isOfFault = code === EXIT.unavailable || /terminated|in time/.test(stderr);
+    // `in time`: the replica was frozen during the request.
+    const isOfFault = code === EXIT.unavailable || stderr.includes("in time");
     throw new Failure("fail", isOfFault ? "UNAVAILABLE" : `exit code ${code}`, stderr);
   });
   return file;
