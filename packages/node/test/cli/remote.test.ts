@@ -8,7 +8,7 @@ import { promisify } from "node:util";
 import { httpService } from "@quorate/http";
 import { bytesOf } from "@quorate/machine";
 import { type ClientServer, createAccess, printJoinToken } from "@quorate/server";
-import { temporaryDirectory } from "@quorate/test-kit";
+import { temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { testHost } from "@quorate/test-kit/host";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import { createSoloReplica, type SoloOptions, type SoloReplica } from "@quorate/test-kit/solo-replica";
@@ -270,6 +270,13 @@ it.each([
   const { code, stderr } = await askAt(url, verb!, ...words);
   expect([code, stderr]).toEqual([expected, expect.stringContaining(`no response from ${url}`)]);
   expect(readdirSync(folder)).toEqual([]);
+});
+
+it("closes the connection of a download that its reader gives up while the replica is silent", async () => {
+  let isClosed = false;
+  const url = await serve((_, response) => response.on("close", () => (isClosed = true)).write("start"));
+  for await (const _ of await new Remote({ url }, {}).download("/")) break;
+  await waitUntil(() => isClosed);
 });
 
 it("says that an invitation stands if the replica fails while the command waits for the new member", async () => {

@@ -2,7 +2,7 @@
 //
 // Another replica is tried only if the connection to the one before failed. A request that was sent and got no response
 // may have been applied.
-import { Readable } from "node:stream";
+import { PassThrough, Readable } from "node:stream";
 import type { ReadableStream } from "node:stream/web";
 import type { Problem } from "@quorate/client/api";
 import { UsageError } from "./exit-code.ts";
@@ -105,8 +105,7 @@ export class Remote {
   /** Sends a GET request, and returns the body of the response as a stream. */
   async download(path: string): Promise<Readable> {
     const { response, url } = await this.#fetch(path, { method: "GET" }, DOWNLOAD_MS);
-    if (response.ok && response.body !== null)
-      return Readable.from(downloaded(response.body as ReadableStream, url), { objectMode: false });
+    if (response.ok && response.body !== null) return downloaded(response.body as ReadableStream, url);
     throw problemError({ status: response.status, body: await readJson(response, url, true), url });
   }
 
@@ -167,12 +166,13 @@ async function orLost(response: Promise<Response>): Promise<Response> {
   }
 }
 
-async function* downloaded(body: ReadableStream, url: string): AsyncGenerator<Uint8Array> {
-  try {
-    yield* body;
-  } catch (error) {
-    throw noResponse(url, error, true);
-  }
+/** Returns the body as a stream that reports a lost connection with a `RemoteError`. */
+function downloaded(body: ReadableStream, url: string): Readable {
+  const source = Readable.fromWeb(body);
+  const bytes = new PassThrough();
+  source.on("error", (error) => bytes.destroy(noResponse(url, error, true)));
+  bytes.on("close", () => source.destroy());
+  return source.pipe(bytes);
 }
 
 function noResponse(url: string, error: unknown, isRead: boolean): RemoteError {
