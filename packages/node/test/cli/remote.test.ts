@@ -265,7 +265,7 @@ it.each([
   ["backup FILE", EXIT.unavailable],
 ])("%s exits %i if the connection is lost in the middle of the response", async (line, expected) => {
   const url = await serve((request, response) => response.write("{", () => request.socket.end()));
-  const folder = temporaryDirectory();
+  const folder = temporaryDirectory("backup");
   const [verb, ...words] = line.split(" ").map((word) => (word === "FILE" ? join(folder, "backup") : word));
   const { code, stderr } = await askAt(url, verb!, ...words);
   expect([code, stderr]).toEqual([expected, expect.stringContaining(`no response from ${url}`)]);
@@ -315,7 +315,7 @@ it("reports a replica that closes the connection at once, as it does after a fre
   const url = await serve(() => undefined);
   servers.at(-1)!.on("connection", (socket) => socket.destroy());
   const [program, ...command] = await quorateCommand();
-  const folder = temporaryDirectory();
+  const folder = temporaryDirectory("backup");
   await expect(
     promisify(execFile)(program!, [...command, "backup", join(folder, "backup"), "--url", url]),
   ).rejects.toMatchObject({ code: EXIT.unavailable, stderr: expect.stringContaining(`no response from ${url}`) });
