@@ -4,7 +4,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { join, posix, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { expect, it } from "vitest";
+import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
 import { workspacesOf } from "./build/workspaces.mjs";
 import * as campaigns from "./campaigns/campaigns.ts";
@@ -52,10 +52,28 @@ it(".ci/run names only paths that exist, because Vitest ignores a filter without
   expect(paths.filter((path) => !existsSync(join(ROOT, path)))).toEqual([]);
 });
 
-it("the tests of the servers and the cluster with each protocol run on the oldest Node.js, and in npm test", () => {
+// The servers replace methods of Node.js's sockets, which differ between its versions.
+describe("the tests of the servers and the cluster with each protocol", () => {
   const files = TESTS.filter((path) => /^packages\/server\/|cluster\/protocols/.test(path));
-  expect(files.filter((path) => partOf(ROOT, path) !== "small")).toEqual([]);
-  expect(firstCheckOf(ROOT)).toEqual(expect.arrayContaining(files));
+
+  it("run on the oldest Node.js", () => {
+    expect(files.filter((path) => partOf(ROOT, path) !== "small")).toEqual([]);
+  });
+
+  it.each([24, 26])("run on Node.js %i", (version) => {
+    const sections = read(".ci/run").split(/^use_node /m);
+    const steps = sections.filter((section) => section.startsWith(`${version}\n`)).join("");
+    const filters = [...steps.matchAll(/^run test(?: (.+))?$/gm)].flatMap(
+      ([, paths]) => paths?.split(" ") ?? firstCheckOf(ROOT),
+    );
+    expect(files.filter((path) => !filters.some((start) => path.startsWith(start)))).toEqual([]);
+  });
+
+  it("are in npm test, except for three searches for rare defects of TLS", () => {
+    const firstCheck = firstCheckOf(ROOT);
+    const others = files.filter((path) => !firstCheck.includes(path)).map((path) => posix.basename(path, ".test.ts"));
+    expect(others).toEqual(["long-handshakes", "sliced-output", "tls-turns"]);
+  });
 });
 
 it("npm test has a file of each package, and each entry of the lists in test-runs.mjs selects a file", () => {
