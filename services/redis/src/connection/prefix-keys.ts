@@ -18,6 +18,7 @@ import {
   type TableEntry,
 } from "@quorate/machine";
 import type { HandlerContext, PendingCommand, RunningReplica } from "@quorate/server";
+import { ChangesByPrefix, isFlush } from "./changes-by-prefix.ts";
 
 /**
  * The COUNT argument of the SCAN commands into which `KEYS prefix*` is split. It is small enough that one SCAN of short keys
@@ -32,7 +33,6 @@ const KEY_BYTES = 48;
 /** The measured memory of a change that waits for the next page, in addition to its key. */
 const CHANGE_BYTES = 170;
 const PREFIX_PATTERN = /^([^*?[\\]*)\*$/;
-const FLUSHES: ReadonlySet<ByteString> = new Set(["flushall", "flushdb"]);
 const TOO_MANY =
   "OVERLOADED other clients of this replica list or create many keys; try again in a moment, or use SCAN";
 
@@ -119,15 +119,14 @@ class Listing {
     context.pipeline.resume(pending, scan, false);
   }
 
-  #receiveChanges(changes: readonly KeyChange[] | undefined): void {
-    this.#isLost ||= changes === undefined;
-    for (const change of changes ?? []) {
-      if (this.#isOverloaded || this.#hasEnded) return;
-      const { database, event, isNew, isRemoved, key } = change;
-      if (event === "swapdb") this.#isLost ||= !isTenant(this.#database);
-      else if (database !== this.#database) continue;
-      else if (FLUSHES.has(event) || ((isNew || isRemoved) && key.startsWith(this.#parts.prefix)))
-        this.#keepChange(change);
+  #receiveChanges(page: readonly KeyChange[] | undefined): void {
+    this.#isLost ||= page === undefined;
+    if (page === undefined || this.#isOverloaded || this.#hasEnded) return;
+    const changes = ChangesByPrefix.of(page);
+    this.#isLost ||= changes.hasSwap && !isTenant(this.#database);
+    for (const change of changes.find(this.#database, this.#parts.prefix)) {
+      this.#keepChange(change);
+      if (this.#isOverloaded) return;
     }
   }
 
@@ -178,8 +177,9 @@ class Listing {
 
   #applyChanges(): void {
     const permissions = this.#parts.context.access.permissionsOf(this.#parts.pending.user);
-    for (const { event, isRemoved, key } of this.#takeChanges()) {
-      if (FLUSHES.has(event)) this.#clear();
+    for (const change of this.#takeChanges()) {
+      const { isRemoved, key } = change;
+      if (isFlush(change)) this.#clear();
       else if (isRemoved) this.#count(this.#keys.delete(key) ? -KEY_BYTES - key.length : 0);
       else if (permissions?.mayAccess(key, "any") !== false) this.#add(key);
     }
