@@ -1,7 +1,7 @@
 import type { KeyChange } from "@quorate/machine";
 import fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { ChangesByPrefix, isFlush } from "./changes-by-prefix.ts";
+import { ChangesByPrefix } from "./changes-by-prefix.ts";
 
 function changeOf(event: string, database: number, key: string): KeyChange {
   const effect = { isNew: event === "set", isRemoved: event === "del" };
@@ -12,7 +12,7 @@ function changeOf(event: string, database: number, key: string): KeyChange {
 function keysAfter(before: readonly string[], changes: Iterable<KeyChange>): string[] {
   const keys = new Set(before);
   for (const change of changes) {
-    if (isFlush(change)) keys.clear();
+    if (change.event.startsWith("flush")) keys.clear();
     else if (change.isRemoved) keys.delete(change.key);
     else if (change.isNew) keys.add(change.key);
   }
@@ -41,7 +41,7 @@ describe("the changes for a prefix", () => {
     );
   });
 
-  it("are found without reading the whole page for each listing", () => {
+  it("are found by two binary searches, however many keys match", () => {
     let reads = 0;
     const changes = Array.from({ length: 1000 }, (_, at) => ({
       ...changeOf("set", 0, ""),
@@ -52,7 +52,7 @@ describe("the changes for a prefix", () => {
     }));
     ChangesByPrefix.of(changes);
     reads = 0;
-    expect([...ChangesByPrefix.of(changes).find(0, "key:999")]).toHaveLength(1);
-    expect(reads).toBeLessThan(20);
+    expect([...ChangesByPrefix.of(changes).find(0, "key:5")]).toHaveLength(111);
+    expect(reads).toBeLessThanOrEqual(2 * Math.ceil(Math.log2(changes.length)));
   });
 });

@@ -43,7 +43,10 @@ export class ChangesByPrefix {
   *find(database: number, prefix: ByteString): Generator<KeyChange, void> {
     const { flush, sorted = [] } = this.#databases.get(database) ?? {};
     if (flush !== undefined) yield flush;
-    for (let at = firstFrom(sorted, prefix); sorted[at]?.key.startsWith(prefix); at++) yield sorted[at]!;
+    // The end is searched too, because a comparison of each match with a long prefix would cost far more than keeping the match.
+    const start = firstWith(sorted, (key) => key >= prefix);
+    const end = firstWith(sorted, (key) => key.slice(0, prefix.length) > prefix);
+    for (let at = start; at < end; at++) yield sorted[at]!;
   }
 }
 
@@ -52,13 +55,13 @@ function byKey(a: KeyChange, b: KeyChange): number {
   return a.key < b.key ? -1 : 1;
 }
 
-/** Returns the position of the first change whose key is not less than `key`. */
-function firstFrom(sorted: readonly KeyChange[], key: ByteString): number {
+/** Returns the position of the first change whose key passes a test. All later keys must pass it too. */
+function firstWith(sorted: readonly KeyChange[], passes: (key: ByteString) => boolean): number {
   let low = 0;
   for (let high = sorted.length; low < high; ) {
     const middle = (low + high) >>> 1;
-    if (sorted[middle]!.key < key) low = middle + 1;
-    else high = middle;
+    if (passes(sorted[middle]!.key)) high = middle;
+    else low = middle + 1;
   }
   return low;
 }

@@ -1,5 +1,6 @@
 import { createTestAccess } from "@quorate/test-kit/access";
 import { describe, expect, it, vi } from "vitest";
+import { ChangesByPrefix } from "../../src/connection/changes-by-prefix.ts";
 import { openTestServer } from "./open-server.ts";
 
 const KEYS = 9000;
@@ -21,7 +22,7 @@ async function openFilled() {
     const read = replica.read.bind(replica);
     let pages = 0;
     vi.spyOn(replica, "read").mockImplementation((...request) => {
-      if (Buffer.from(request[0][0]!).toString() !== "SCAN") return read(...request);
+      if (!request[0].some((word) => Buffer.from(word).toString() === "SCAN")) return read(...request);
       if (++pages !== 3) return read(...request);
       writer.send(...commands);
       void writer.replies(commands.length).then(() => read(...request));
@@ -67,6 +68,34 @@ describe("KEYS with a prefix", () => {
     const { meanwhile, reader } = await openFilled();
     meanwhile(...commands);
     expect(await reader.run("KEYS", "hit:*")).toBe('["hit:new"]');
+  });
+
+  it("follows the changes of its own database, which need not be 0", async () => {
+    const { meanwhile, reader, writer } = await openFilled();
+    await writer.run("SWAPDB", "0", "1");
+    await reader.run("SELECT", "1");
+    meanwhile(["SELECT", "1"], ["FLUSHDB"], ["SET", "hit:own", "1"], ["SELECT", "0"], ["SET", "hit:other", "1"]);
+    expect(await reader.run("KEYS", "hit:*")).toBe('["hit:own"]');
+  });
+
+  it("starts again if the replica has missed changes, as after a snapshot", async () => {
+    const { meanwhile, reader, replica } = await openFilled();
+    const listen = replica.changes.listen.bind(replica.changes);
+    vi.spyOn(replica.changes, "listen").mockImplementation((listener) => listen(() => listener(undefined, false)));
+    meanwhile(["FLUSHALL"], ["SET", "hit:new", "1"]);
+    expect(await reader.run("KEYS", "hit:*")).toBe('["hit:new"]');
+  });
+
+  it("shares the sorted changes with the other listings", async () => {
+    const { meanwhile, reader, replica } = await openFilled();
+    const pages: unknown[] = [];
+    const stopListening = replica.changes.listen((page) => pages.push(page));
+    const sort = vi.spyOn(ChangesByPrefix, "of");
+    meanwhile(["SET", "hit:new", "1"]);
+    await reader.run("KEYS", "hit:*");
+    stopListening();
+    // The sorted form is found by the identity of the page.
+    expect(pages).toContain(sort.mock.lastCall![0]);
   });
 
   it("hides a new key that the user may not access", async () => {
