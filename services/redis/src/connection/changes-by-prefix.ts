@@ -1,13 +1,13 @@
 // Finds the changes that concern one `KEYS prefix*`. Thousands of such commands can be unfinished at once, and no meter counts the
 // work after a commit. So the changes are sorted once, and each command searches them instead of reading them all.
-import type { ByteString, KeyChange } from "@quorate/machine";
+import { type ByteString, compareByteStrings, type KeyChange } from "@quorate/machine";
 
 const FLUSHES: ReadonlySet<ByteString> = new Set(["flushall", "flushdb"]);
 
 export const isFlush = ({ event }: KeyChange): boolean => FLUSHES.has(event);
 
 interface DatabaseChanges {
-  /** The last flush. It makes all earlier changes of the database irrelevant. */
+  /** The last FLUSHDB or FLUSHALL. It has removed all keys, so the earlier changes of the database are not kept. */
   readonly flush: KeyChange | undefined;
   /** The later creations and removals, sorted by key. Those of one key keep their order. */
   readonly sorted: KeyChange[];
@@ -17,6 +17,7 @@ interface DatabaseChanges {
 export class ChangesByPrefix {
   /** The sorted form of each page that is still in use. All listeners of the change log get the same array. */
   static readonly #byPage = new WeakMap<readonly KeyChange[], ChangesByPrefix>();
+  /** Whether the page has a SWAPDB, which replaces the keys of two databases without a change for each key. */
   readonly hasSwap: boolean = false;
   readonly #databases = new Map<number, DatabaseChanges>();
 
@@ -36,7 +37,7 @@ export class ChangesByPrefix {
         this.#databases.get(database)!.sorted.push(change);
       }
     }
-    for (const { sorted } of this.#databases.values()) sorted.sort(byKey);
+    for (const { sorted } of this.#databases.values()) sorted.sort((a, b) => compareByteStrings(a.key, b.key));
   }
 
   /** Yields the last flush of the database, and then the later creations and removals of its keys with the prefix. */
@@ -48,11 +49,6 @@ export class ChangesByPrefix {
     const end = firstWith(sorted, (key) => key.slice(0, prefix.length) > prefix);
     for (let at = start; at < end; at++) yield sorted[at]!;
   }
-}
-
-function byKey(a: KeyChange, b: KeyChange): number {
-  if (a.key === b.key) return 0;
-  return a.key < b.key ? -1 : 1;
 }
 
 /** Returns the position of the first change whose key passes a test. All later keys must pass it too. */
