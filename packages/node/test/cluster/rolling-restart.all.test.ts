@@ -1,6 +1,6 @@
 // A rolling restart that waits only for `/readyz`, as Kubernetes does, while clients write and other programs take all cores.
 import { availableParallelism } from "node:os";
-import { atEnd, endProcess, RespClient, scaled, startProcess, waitUntil } from "@quorate/test-kit";
+import { atEnd, endProcess, pause, RespClient, scaled, startProcess, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 
@@ -8,6 +8,11 @@ const TEST_MS = 900_000;
 /** Only the long run takes the cores, because other tests run beside the shorter one. */
 const BUSY_PROGRAMS = scaled({ small: 0, all: 0, long: 2 * availableParallelism() });
 const MISSED_BATCHES = scaled({ small: 50, all: 100, long: 600 });
+/**
+ * After a start, the client writes this many batches as fast as it can, and then pauses for half of the time. At the full rate, the
+ * restarted member may never catch up, because it applies commands no faster than the others do.
+ */
+const FULL_RATE_BATCHES = 2 * MISSED_BATCHES;
 const BATCH = 100;
 const VALUE = "v".repeat(200);
 
@@ -46,7 +51,11 @@ it(
       const missedIndex = await appliedIndexOf(cluster, other);
       let isWriting = true;
       const writing = (async () => {
-        while (isWriting) await writeBatch(client);
+        for (let count = 0; isWriting; count++) {
+          const beganAt = performance.now();
+          await writeBatch(client);
+          if (count >= FULL_RATE_BATCHES) await pause(performance.now() - beganAt);
+        }
       })();
       starts.push(cluster.start(stopped));
       await waitUntil(() => isReady(cluster, stopped), `the readiness of r${stopped + 1}`, TEST_MS);
