@@ -8,6 +8,7 @@ export type { Files, OpenFile } from "./disk/log/files.ts";
 export { LmdbStore } from "./disk/state/lmdb-store.ts";
 export { machineOf, removeSuperseded } from "./disk/state/stopped-states.ts";
 export { ClientCommand, type ClientCommandOptions } from "./ports/client-command.ts";
+export { Confirmation } from "./ports/confirmation.ts";
 export { replayStopped } from "./survivor.ts";
 export { NO_OBSERVER } from "./telemetry/observer.ts";
 export { newPeerCounters, newRefusalCounters } from "./transport/facts.ts";

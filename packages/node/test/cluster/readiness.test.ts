@@ -2,6 +2,7 @@ import { rmSync } from "node:fs";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { EpochSupervisor } from "@quorate/engine/internals";
 import { heapLimitBytes } from "@quorate/replica";
+import { Confirmation } from "@quorate/replica/internals";
 import { createAccess } from "@quorate/server";
 import { waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished, vi } from "vitest";
@@ -125,6 +126,37 @@ it.each([
     expect(replyValue(replica.readStale(wordsOf("GET count")))).toBe("30");
   },
 );
+
+it("a restarted member is not ready while its read barriers are slow", async () => {
+  const cluster = await createLocalCluster({ durability: "os" });
+  onTestFinished(() => cluster.close());
+  await cluster.stop(2);
+  const barriers = vi.spyOn(Confirmation.prototype, "begin");
+  const waitedMs = vi.spyOn(Confirmation.prototype, "waitedMs", "get").mockReturnValue(Number.POSITIVE_INFINITY);
+  onTestFinished(() => void vi.restoreAllMocks());
+  const replica = await cluster.start(2);
+  await waitUntil(() => barriers.mock.calls.length > 2);
+  expect(replyValue(await write(replica, "SET a 1"))).toBe("OK");
+  expect(replica.ready()).toEqual({ ready: false, why: expect.stringContaining("whether its state is up to date") });
+  waitedMs.mockRestore();
+  await waitUntil(() => replica.ready().ready);
+});
+
+it("a member is not ready while it is more than half of gcDepth rounds behind", async () => {
+  const cluster = await createLocalCluster({ replicas: 1, limits: { gcDepth: 24, weakDepth: 12 } });
+  onTestFinished(() => cluster.close());
+  const { status } = EpochSupervisor.prototype;
+  const readinessAt = (roundsBehind: number) => {
+    const spy = vi.spyOn(EpochSupervisor.prototype, "status").mockImplementation(function (this: unknown) {
+      return { ...status.call(this), roundsBehind };
+    });
+    const readiness = cluster.replica(0).ready();
+    spy.mockRestore();
+    return readiness;
+  };
+  expect(readinessAt(12).ready).toBe(true);
+  expect(readinessAt(13)).toEqual({ ready: false, why: "it is catching up, and is 13 rounds behind" });
+});
 
 it("a replica refuses a cache that does not fit its heap", async () => {
   const cluster = await createLocalCluster({ replicas: 1 });
