@@ -9,8 +9,8 @@ const TEST_MS = 900_000;
 const BUSY_PROGRAMS = scaled({ small: 0, all: 0, long: 2 * availableParallelism() });
 const MISSED_BATCHES = scaled({ small: 50, all: 100, long: 600 });
 /**
- * After a start, the client writes this many batches as fast as it can, and then pauses for half of the time. At the full rate, the
- * restarted member may never catch up, because it applies commands no faster than the others do.
+ * After a start, the client writes this many batches as fast as it can, and then pauses after each batch for as long as the
+ * batch took. At the full rate, the restarted member may never catch up, because it applies commands no faster than the others.
  */
 const FULL_RATE_BATCHES = 2 * MISSED_BATCHES;
 const BATCH = 100;
