@@ -133,10 +133,12 @@ describe("the published packages", () => {
     const { tarball } = buildStandalone(packages, prefix);
     const [install, , copyUnit] = blocksOf(readPage("docs/server.md"))[1]!.split("\n");
     const script = `${install}\n${copyUnit}`.replace(/\/usr\/local|\/etc\/systemd\/system/g, prefix);
+    // With --prefix, npm looks for its global settings below that folder, and would miss this machine's certificate authorities.
+    const { stdout: settings } = await run("npm", ["config", "get", "globalconfig"], options());
     await run("sh", ["-ec", script], {
       ...options(),
       cwd: dirname(tarball),
-      env: { ...env, npm_config_prefer_offline: "true" },
+      env: { ...env, npm_config_prefer_offline: "true", npm_config_globalconfig: settings.trim() },
     });
   }
 
