@@ -7,6 +7,7 @@ export type { LogRecord } from "./disk/log/entry.ts";
 export type { Files, OpenFile } from "./disk/log/files.ts";
 export { LmdbStore } from "./disk/state/lmdb-store.ts";
 export { machineOf, removeSuperseded } from "./disk/state/stopped-states.ts";
+export { decodeLagReport, encodeLagReport, LAG_REPORT } from "./members/lag.ts";
 export { ClientCommand, type ClientCommandOptions } from "./ports/client-command.ts";
 export { Confirmation } from "./ports/confirmation.ts";
 export { replayStopped } from "./survivor.ts";

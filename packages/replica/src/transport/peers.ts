@@ -10,7 +10,7 @@ import type { Roster, Transport } from "./transport.ts";
 
 /**
  * The frame kinds (first bytes) of a request between servers, and of its answer. JSON follows: for a request, the name of the
- * service and the body. The engine uses lower numbers.
+ * service and the body. The engine uses lower numbers, and `members/lag.ts` the next one.
  */
 export const PEER_REQUEST = 64;
 export const PEER_ANSWER = 65;
