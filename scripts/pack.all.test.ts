@@ -17,11 +17,16 @@ import { guidePrograms, withPorts } from "../packages/node/test/embedding/guide.
 import { type BuiltPackage, buildPackages, buildStandalone } from "./build/build.ts";
 import { STABLE_PACKAGES, stableApiOf } from "./build/stable-api.ts";
 import { checkAuction, checkJobRunner, checkPresence } from "./testing/check-examples.ts";
-import { env, throwOutput } from "./testing/package-tools.ts";
+import { env, throwOutput, throwWithSignal } from "./testing/package-tools.ts";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
 const run = promisify(execFile);
 const HOOK_MS = 900_000;
+/**
+ * The versions of Node.js that run the programs of the guide. CI adds the oldest supported one, because this installation can have
+ * newer dependencies than the lock file, and no other test runs those.
+ */
+const NODES = new Set([process.execPath, process.env["TEST_OTHER_NODE"] ?? process.execPath]);
 
 const versionIn = (project: string, name: string): string =>
   JSON.parse(readFileSync(join(project, "node_modules", name, "package.json"), "utf8")).version;
@@ -79,6 +84,18 @@ describe("the published packages", () => {
     needsInstallation(context);
     const { stdout } = await run("npx", ["--no-install", "quorate", "--version"], options());
     expect(stdout.trim()).toBe(JSON.parse(readFileSync(join(root, "packages/node/package.json"), "utf8")).version);
+  });
+
+  // sodium-native 5.3.0 needs a newer Node-API than 5.2.0, and Node.js 20 ends with SIGSEGV when it loads that release.
+  it("name the tested version of each native addon, and no range", () => {
+    const isAddon = (name: string): boolean =>
+      ["binding.gyp", "prebuilds"].some((entry) => existsSync(join(root, "node_modules", name, entry)));
+    const addons = packages.flatMap(({ folder }) => {
+      const { dependencies, optionalDependencies } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+      return Object.entries({ ...dependencies, ...optionalDependencies }).filter(([name]) => isAddon(name));
+    });
+    expect(addons.map(([name]) => name)).toEqual(expect.arrayContaining(["lmdb", "secp256k1", "sodium-native"]));
+    expect(addons).toEqual(addons.map(([name]) => [name, versionIn(root, name)]));
   });
 
   it("have a bundled command that declares its imports, and has one copy of the counters", () => {
@@ -243,15 +260,19 @@ describe("the published packages", () => {
     await compile("tsconfig.json", { outDir: "out", types: ["node"] });
     // The condition of the workspace must not select files that the packages lack.
     await compile("tsconfig.conditions.json", { noEmit: true, types: ["node"], customConditions: ["@quorate/source"] });
-    const start = async (file: string, ...flags: string[]): Promise<string> =>
-      (await run(process.execPath, [...flags, join(program, "out", file)], options())).stdout;
     // One program has a loop that would never end if the module and the replica had different copies of the counters.
     expect(programs.some(({ code }) => code.includes("for (;;);"))).toBe(true);
-    for (const [at, { output, title }] of programs.entries())
-      expect((await start(`block-${at}.js`, "--conditions=@quorate/source")).trim().split("\n"), title).toEqual(output);
-    checkJobRunner(await start("job-runner/main.js"));
-    checkAuction(await start("auction/main.js"));
-    checkPresence(await start("presence/main.js"));
+    for (const node of NODES) {
+      const start = async (file: string, ...flags: string[]): Promise<string> =>
+        (await run(node, [...flags, join(program, "out", file)], options()).catch(throwWithSignal)).stdout;
+      for (const [at, { output, title }] of programs.entries())
+        expect((await start(`block-${at}.js`, "--conditions=@quorate/source")).trim().split("\n"), title).toEqual(
+          output,
+        );
+      checkJobRunner(await start("job-runner/main.js"));
+      checkAuction(await start("auction/main.js"));
+      checkPresence(await start("presence/main.js"));
+    }
   });
 
   it("compile without the types of Node.js, and the client with those of browsers", async (context) => {

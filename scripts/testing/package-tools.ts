@@ -16,3 +16,8 @@ export const env: NodeJS.ProcessEnv = Object.fromEntries(
 export function throwOutput({ stdout }: { readonly stdout: string }): never {
   throw new Error(stdout);
 }
+
+/** Throws the error of a failed program with the signal that ended it, if any, because such a program may have printed nothing. */
+export function throwWithSignal(error: Error & { readonly signal?: string | null }): never {
+  throw error.signal ? new Error(`${error.signal}: ${error.message}`) : error;
+}
