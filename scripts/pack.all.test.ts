@@ -23,7 +23,7 @@ const root = fileURLToPath(new URL("..", import.meta.url));
 const run = promisify(execFile);
 const HOOK_MS = 900_000;
 /**
- * The versions of Node.js that run the programs of the guide. CI adds the oldest supported one, because this installation can have
+ * The Node.js binaries that run the programs of the guide. CI adds the oldest supported version, because this installation can have
  * newer dependencies than the lock file, and no other test runs those.
  */
 const NODES = new Set([process.execPath, process.env["TEST_OTHER_NODE"] ?? process.execPath]);
@@ -86,16 +86,20 @@ describe("the published packages", () => {
     expect(stdout.trim()).toBe(JSON.parse(readFileSync(join(root, "packages/node/package.json"), "utf8")).version);
   });
 
-  // sodium-native 5.3.0 needs a newer Node-API than 5.2.0, and Node.js 20 ends with SIGSEGV when it loads that release.
-  it("name the tested version of each native addon, and no range", () => {
+  it("pin each native addon, and each library of the state machine and the EVM, to the tested version", () => {
+    const dependenciesOf = ({ folder }: BuiltPackage): [string, unknown][] => {
+      const { dependencies, optionalDependencies } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
+      return Object.entries({ ...dependencies, ...optionalDependencies });
+    };
+    const replicated = packages.filter(({ name }) => name === "@quorate/machine" || name === "@quorate/evm");
+    const decidesResults = new Set(replicated.flatMap(dependenciesOf).map(([name]) => name));
     const isAddon = (name: string): boolean =>
       ["binding.gyp", "prebuilds"].some((entry) => existsSync(join(root, "node_modules", name, entry)));
-    const addons = packages.flatMap(({ folder }) => {
-      const { dependencies, optionalDependencies } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
-      return Object.entries({ ...dependencies, ...optionalDependencies }).filter(([name]) => isAddon(name));
-    });
-    expect(addons.map(([name]) => name)).toEqual(expect.arrayContaining(["lmdb", "secp256k1", "sodium-native"]));
-    expect(addons).toEqual(addons.map(([name]) => [name, versionIn(root, name)]));
+    const pinned = packages.flatMap(dependenciesOf).filter(([name]) => isAddon(name) || decidesResults.has(name));
+    expect(pinned.map(([name]) => name)).toEqual(
+      expect.arrayContaining(["lmdb", "secp256k1", "sodium-native", "@noble/curves", "sorted-btree"]),
+    );
+    expect(pinned).toEqual(pinned.map(([name]) => [name, versionIn(root, name)]));
   });
 
   it("have a bundled command that declares its imports, and has one copy of the counters", () => {
