@@ -86,12 +86,12 @@ describe("the published packages", () => {
     expect(stdout.trim()).toBe(JSON.parse(readFileSync(join(root, "packages/node/package.json"), "utf8")).version);
   });
 
-  it("pin each native addon, and each library of the state machine and the EVM, to the tested version", () => {
+  it("pin each native addon, and each library that decides replicated results, to the tested version", () => {
     const dependenciesOf = ({ folder }: BuiltPackage): [string, unknown][] => {
       const { dependencies, optionalDependencies } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8"));
       return Object.entries({ ...dependencies, ...optionalDependencies });
     };
-    const replicated = packages.filter(({ name }) => name === "@quorate/machine" || name === "@quorate/evm");
+    const replicated = packages.filter(({ name }) => /^@quorate\/(machine|evm|instrument)$/.test(name));
     const decidesResults = new Set(replicated.flatMap(dependenciesOf).map(([name]) => name));
     const isAddon = (name: string): boolean =>
       ["binding.gyp", "prebuilds"].some((entry) => existsSync(join(root, "node_modules", name, entry)));
