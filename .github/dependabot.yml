@@ -24,10 +24,6 @@ updates:
     groups:
       compatible:
         update-types: [minor, patch]
-    ignore:
-      # These releases need Node-API 10, which Node.js 20 lacks.
-      - dependency-name: sodium-native
-        versions: [">=5.3.0"]
   - package-ecosystem: github-actions
     directories: [/, /.github/actions/prepare]
     schedule:

@@ -34,7 +34,7 @@ async function talk(writes: readonly number[]): Promise<Session> {
   const session: Session = { calls: [], sockets: [], events: [] };
   server = createServer();
   server.on("connection", (socket: Socket) => session.sockets.push(socket));
-  server.on("stream", async (stream, headers) => {
+  server.on("stream", async (stream: ServerHttp2Stream, headers) => {
     const parts: Buffer[] = [];
     stream.on("error", () => {});
     for await (const part of stream) parts.push(part as Buffer);

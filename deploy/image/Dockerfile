@@ -1,7 +1,7 @@
 # npm run build && docker build -f deploy/image/Dockerfile -t quorate dist/standalone
 #
 # BASE needs a shell, Node.js and npm.
-ARG BASE=node:24-bookworm-slim
+ARG BASE=node:26-bookworm-slim
 
 FROM ${BASE} AS install
 COPY *.tgz /tmp/package/

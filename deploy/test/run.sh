@@ -16,7 +16,7 @@ dpkg -s "${packages[@]}" >/dev/null 2>&1 || fail "programs are missing; run: .ci
 
 conda() { [ -d "$WORK/$1/bin" ] || micromamba create -q -y -p "$WORK/$1" -c conda-forge "${@:2}"; } # FOLDER PACKAGES
 conda tools kubernetes-{server,node,client}=1.34.3 kubernetes-helm=4.2.0 coredns=1.8.4 docker-compose
-conda node nodejs=24
+conda node nodejs=26
 [ "$1" != compose ] || conda prometheus prometheus
 
 images() { buildah --root "$WORK/images" --runroot "$WORK/images-run" "$@"; }

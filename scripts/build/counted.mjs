@@ -164,7 +164,7 @@ export const vitePlugin = {
 /** Returns the JavaScript of a file that is not counted. That of the workspace is cached, so that no later process compiles it. */
 function plainCode(path) {
   const source = readFileSync(path, "utf8");
-  const options = { loader: "ts", target: "node20", sourcefile: path, sourcemap: "inline", sourcesContent: false };
+  const options = { loader: "ts", target: "node26", sourcefile: path, sourcemap: "inline", sourcesContent: false };
   const compile = () => require("esbuild").transformSync(source, options).code;
   if (!path.startsWith(ROOT + sep)) return compile();
   toolVersion ??= versionOfTool();

@@ -25,8 +25,7 @@ export {
 
 describe("a scoped chunk", () => {
   it("has the same exports, and keeps a string that looks like a statement", async () => {
-    // The last line names a source map, and Node.js 20 fails to resolve that name against a data URL.
-    const code = scoped(CHUNK).split("\n").slice(0, -1).join("\n");
+    const code = scoped(CHUNK);
     const chunk = await import(`data:text/javascript,${encodeURIComponent(code)}`);
     expect([chunk.default("/a/b"), chunk.default("/c"), chunk.last("/d")]).toEqual(["b 1", "c 2", "d"]);
     expect(chunk).toMatchObject({ kinds: ["a"], text: '\nimport x from "y";\nexport { z };' });

@@ -2,7 +2,7 @@
 import { createHash } from "node:crypto";
 import { encodeCommand } from "@quorate/core";
 import { pause, scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, describe, expect, it, onTestFinished, vi } from "vitest";
 import type { CommandRequest } from "../src/base/api.ts";
 import {
@@ -457,10 +457,10 @@ describe("the number of Byzantine replicas", () => {
 });
 
 describe("signed commands", () => {
-  it("have the encoding of the core", () => {
+  it("have the encoding of the core", async () => {
     const text = fc.string({ unit: "grapheme", maxLength: 12 });
     const word = fc.oneof(text, fc.uint8Array({ maxLength: 300 }), fc.integer());
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(word, { minLength: 1, maxLength: 200 }),
         fc.record({

@@ -1,12 +1,12 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { failuresLeft } from "../src/cluster/tolerance.ts";
 import { asText, formatJson, hexDump } from "../src/data/text.ts";
 import { endOf, parseKey, printKey } from "../src/etcd/bytes.ts";
 
 describe("formatJson", () => {
-  it("changes nothing but white space", () => {
-    fc.assert(
+  it("changes nothing but white space", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.array(fc.json()), fc.json()), fc.nat(4), (value, indent) => {
         const text = JSON.stringify(value, undefined, indent);
         const found = formatJson(text);
@@ -38,9 +38,9 @@ describe("bytes", () => {
 });
 
 describe("failuresLeft", () => {
-  it("is the largest number of members that may fail in every combination", () => {
+  it("is the largest number of members that may fail in every combination", async () => {
     const stakes = fc.array(fc.integer({ min: 1, max: 5 }), { minLength: 1, maxLength: 7 });
-    fc.assert(
+    await fc.assert(
       fc.property(stakes, fc.integer({ min: 1, max: 20 }), (all, needed) => {
         const total = all.reduce((sum, stake) => sum + stake, 0);
         const survives = (failed: number) => total - sumOfLargest(all, failed) >= needed;
@@ -59,13 +59,13 @@ function sumOfLargest(stakes: readonly number[], count: number): number {
 }
 
 describe("an etcd key", () => {
-  it("keeps its bytes when it is printed and parsed", () => {
+  it("keeps its bytes when it is printed and parsed", async () => {
     const texts = fc.array(fc.constantFrom("\\", "x", "5c", "é", "\ufeff", "\0", "\u{e0001}", "/"));
     const keys = fc.oneof(
       fc.uint8Array(),
       texts.map((parts) => new TextEncoder().encode(parts.join(""))),
     );
-    fc.assert(fc.property(keys, (key) => void expect(parseKey(printKey(key))).toEqual(key)));
+    await fc.assert(fc.property(keys, (key) => void expect(parseKey(printKey(key))).toEqual(key)));
   });
 
   it.each([

@@ -1,10 +1,10 @@
 import { setFlagsFromString } from "node:v8";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { parseJson } from "./prices.ts";
 import { parseUntrustedJson } from "./untrusted-json.ts";
 
-// A key of only a backslash would make `JSON.parse` of Node.js 24 misread later keys.
+// A key of only a backslash would make `JSON.parse` misread later keys.
 const STRINGS = ['"7"', '"07"', '"\\u00317"', '"\\u003a"', '"\\"1"', '"a\\\\"', '"__proto__"', '"],"', '"12345678901"'];
 const string = fc.constantFrom(...STRINGS);
 const { valid } = fc.letrec<{ valid: string }>((tie) => ({
@@ -31,8 +31,8 @@ function outcomeOf(parse: (text: string) => unknown, text: string): unknown {
   }
 }
 
-it("parseUntrustedJson agrees with JSON.parse on valid and damaged texts", () => {
-  fc.assert(
+it("parseUntrustedJson agrees with JSON.parse on valid and damaged texts", async () => {
+  await fc.assert(
     fc.property(fc.oneof(valid, damaged), (text) => {
       expect(outcomeOf(parseUntrustedJson, text)).toEqual(outcomeOf(JSON.parse, text));
     }),

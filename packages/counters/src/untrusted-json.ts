@@ -1,7 +1,7 @@
 // Parses JSON of clients and peers with the same result in all processes, and in a time that the length of the text bounds.
 // `JSON.parse` does neither, so it only decodes single strings here:
 //
-// - From Node.js 24 on, it can replace a key that has an escape by a key of an earlier text (nodejs/node#63785).
+// - It can replace a key that has an escape by a key of an earlier text (nodejs/node#63785).
 // - Its error messages differ between versions, and a module may store them.
 // - It puts each string of up to 10 characters into a hash table. Older versions hash a string of digits by its value
 //   (CVE-2026-21717), so a megabyte of chosen numbers takes half a minute.

@@ -10,7 +10,7 @@ const READ_STEPS = 8;
 export const CODE_BYTES_PER_STEP = 20;
 
 /**
- * Returns the `Map` key for a storage slot. The key must not consist only of digits: Node.js 20.19 hashes such a string by its
+ * Returns the `Map` key for a storage slot. The key must not consist only of digits: V8 can hash such a string by its
  * numeric value, so a contract could put all its slots into one bucket.
  */
 const nameOf = (key: bigint): Hex => `0x${key.toString(16)}`;

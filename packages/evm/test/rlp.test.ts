@@ -1,5 +1,5 @@
 import { type Input, RLP } from "@ethereumjs/rlp";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { keccak, toHex, typed } from "../src/index.ts";
 import { encodeRlp, hashRlp, type RlpItem } from "../src/rlp.ts";
@@ -22,8 +22,8 @@ const { pair } = fc.letrec<{ pair: readonly [RlpItem, Input] }>((tie) => ({
   ),
 }));
 
-it("encodeRlp and hashRlp agree with @ethereumjs/rlp", () => {
-  fc.assert(
+it("encodeRlp and hashRlp agree with @ethereumjs/rlp", async () => {
+  await fc.assert(
     fc.property(pair, fc.nat(4), ([own, other], type) => {
       const expected = typed(type, RLP.encode(other));
       expect(toHex(encodeRlp(own, type))).toBe(`0x${Buffer.from(expected).toString("hex")}`);

@@ -44,7 +44,7 @@ export async function importCounted<Exports = Record<string, unknown>>(file: URL
     bundle: true,
     format: "cjs",
     platform: "node",
-    target: "node20",
+    target: "node26",
     sourcemap: "inline",
     logLevel: "silent",
     // The module and the replica must share one copy of these packages, because the counters are in one of them.

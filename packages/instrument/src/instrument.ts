@@ -65,10 +65,10 @@ export function instrument(source: string, options: InstrumentOptions): Instrume
     loader: /\.m?ts$/.test(file) ? "ts" : "js",
     sourcefile: file,
     sourcemap: "external",
-    target: "node20",
+    target: "node26",
     // Wrapping a part of `a?.b.join()` in a price function would break the optional chain, so the compiler expands it into
-    // explicit tests.
-    supported: { "optional-chain": false },
+    // explicit tests. A `using` declaration hides a handler of exceptions, which the rewriter must see.
+    supported: { "optional-chain": false, using: false },
   });
   const program = parse(plain.code, { ecmaVersion: "latest", sourceType: "module" });
   const refusals: string[] = [];

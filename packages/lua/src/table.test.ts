@@ -1,5 +1,5 @@
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { LuaTable } from "./table.ts";
 import type { LuaValue } from "./value.ts";
@@ -17,9 +17,9 @@ const KEYS: readonly LuaValue[] = [
   ...[true, false, new LuaTable()],
 ];
 
-it("a table returns keys of every type as a Map does, in order of insertion", () => {
+it("a table returns keys of every type as a Map does, in order of insertion", async () => {
   const key = fc.nat(KEYS.length - 1);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(key, { maxLength: 40 }), fc.array(key), (added, removed) => {
       const table = new LuaTable();
       const model = new Map<LuaValue, LuaValue>();

@@ -4,7 +4,7 @@ import { findSourceMap } from "node:module";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { atScale, scaled, temporaryDirectory } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { compile } from "../src/compiler.ts";
 import { LuaEngine, type LuaValue, listOf, tableOf } from "../src/index.ts";
@@ -47,7 +47,7 @@ describe("Lua", () => {
   });
 
   const hasLua = spawnSync("lua5.1", ["-v"]).status === 0;
-  it.runIf(atScale("all") && hasLua)("computes the same as lua5.1 for random expressions", () => {
+  it.runIf(atScale("all") && hasLua)("computes the same as lua5.1 for random expressions", async () => {
     const atom = fc.constantFrom(
       "1",
       "2.5",
@@ -75,7 +75,7 @@ describe("Lua", () => {
       ),
     }));
     const directory = temporaryDirectory("lua");
-    const expressions = fc.sample(expression, { numRuns: scaled({ small: 2000, all: 2000, long: 40_000 }), seed: 7 });
+    const expressions = await fc.sample(expression, { numRuns: scaled({ small: 2000, all: 2000, long: 40_000 }), seed: 7 });
     const bodies = expressions.map((text) => `pcall(function() local x,s,t=4,'text',{5,k='v'} return ${text} end)`);
     const source = `${SHOW}local r={} ${bodies.map((body) => `r[#r+1]=all(${body})`).join(" ")} return table.concat(r,'\\n')`;
     const file = join(directory, "program.lua");
@@ -330,14 +330,14 @@ describe("isolation of scripts", () => {
     expect(outcome("return redis")).toMatch(/nonexistent global/);
   });
 
-  it("compiles any text to valid JavaScript, or refuses it", () => {
+  it("compiles any text to valid JavaScript, or refuses it", async () => {
     const word = fc.constantFrom(
       ..."and break do else elseif end false for function if in local nil not or repeat return then true until while".split(
         " ",
       ),
       ..."a b = == ~= < ( ) { } [ ] ; : , . .. ... + - * / ^ # 1 2.5 'x' \"y\" [[z]] -- \n".split(" "),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(word, { maxLength: 30 }), (words) => {
         const found = outcome(words.join(" "));
         expect(found).not.toMatch(/SyntaxError|is not defined|Unexpected token/);

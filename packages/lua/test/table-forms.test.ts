@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { LuaTable } from "../src/table.ts";
 import type { LuaValue } from "../src/value.ts";
@@ -25,8 +25,8 @@ const viewOf = (table: LuaTable) => ({
   keys: [undefined, 1, 2, 3, 0.5, true, ...NAMES].map((each) => [table.get(each), entryAfter(table, each)]),
 });
 
-it("a table that begins as a list has the values, order and size of one that is a map from the start", () => {
-  fc.assert(
+it("a table that begins as a list has the values, order and size of one that is a map from the start", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.tuple(key, value), { maxLength: 40, size: "max" }), (writes) => {
       const list = new LuaTable();
       const map = new LuaTable();

@@ -1,7 +1,7 @@
 import { createCipheriv, createHash } from "node:crypto";
 import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { byteString, cryptographicDigester, type Digester, fastDigester } from "../src/index.ts";
 
@@ -20,8 +20,8 @@ describe.each<[string, Digester, number]>([
     return hash.value();
   };
 
-  it("returns equal hashes for equal contents, independent of their history", () => {
-    fc.assert(
+  it("returns equal hashes for equal contents, independent of their history", async () => {
+    await fc.assert(
       fc.property(entries, entries, fc.nat(), (kept, gone, turn) => {
         const hash = digester.content();
         for (const [key, value] of gone) hash.add(hash.hash(key, value));
@@ -35,8 +35,8 @@ describe.each<[string, Digester, number]>([
     );
   });
 
-  it("returns different hashes for different contents, even if bytes move from the key to the value", () => {
-    fc.assert(
+  it("returns different hashes for different contents, even if bytes move from the key to the value", async () => {
+    await fc.assert(
       fc.property(entries, entries, (one, other) => {
         const same = JSON.stringify([...one].sort()) === JSON.stringify([...other].sort());
         expect(hashOf(one) === hashOf(other)).toBe(same);

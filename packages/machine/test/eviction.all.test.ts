@@ -2,7 +2,7 @@
 
 import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { byteString } from "../src/base/byte-string.ts";
 import { printReply } from "../src/base/print-reply.ts";
@@ -22,7 +22,7 @@ const fill = (driver: Driver, from: number, to: number, ...options: string[]): v
 };
 
 describe("the size of keys and values", () => {
-  it("is 0 when all keys are removed, and never depends on the order of changes", () => {
+  it("is 0 when all keys are removed, and never depends on the order of changes", async () => {
     const operations = fc.oneof(
       fc.tuple(fc.constantFrom("SET", "APPEND"), fc.nat(3), fc.string({ maxLength: 40 })),
       fc.tuple(fc.constantFrom("LPUSH", "RPUSH", "SADD"), fc.nat(3), fc.nat(200).map(String)),
@@ -32,7 +32,7 @@ describe("the size of keys and values", () => {
       fc.tuple(fc.constantFrom("RENAME", "COPY"), fc.nat(3), fc.nat(3)),
       fc.tuple(fc.constantFrom("DEL"), fc.nat(3)),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(operations, { maxLength: 200 }), (commands) => {
         const driver = new Driver();
         const keyOf = (at: number): string => `key ${at}`;

@@ -1,6 +1,6 @@
 import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { MemoryStore } from "../src/store/memory-store.ts";
 
@@ -33,7 +33,7 @@ it("a command pays for the memory of the missing keys that it reads", () => {
   expect(driver.run("EXISTS", ...missingKeys(8000))).toMatchObject({ id: "ERR kernel.commandRecordBytes" });
 });
 
-it("the size of the cache of keys changes no reply and no digest", () => {
+it("the size of the cache of keys changes no reply and no digest", async () => {
   const key = fc.constantFrom("a", "b", "c", "d", "e");
   const command = fc
     .tuple(key, key)
@@ -51,7 +51,7 @@ it("the size of the cache of keys changes no reply and no digest", () => {
         ["TXN", "THEN", "1", "FLUSHDB", "3", "INCRBY", other, "x"],
       ),
     );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.array(command)), fc.integer({ min: 1, max: 4000 }), key, (commits, cacheBytes, read) => {
       const large = new Driver();
       const small = new Driver({ cacheBytes });

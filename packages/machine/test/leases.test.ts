@@ -1,6 +1,6 @@
 import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { printReply } from "../src/base/print-reply.ts";
 import type { Reply } from "../src/index.ts";
@@ -173,8 +173,8 @@ describe("fencing", () => {
     ["SEMAPHORE", 2],
   ] as const)(
     "rejects writes after the end of a %s lease and never exceeds the number of permits",
-    (family, permits) => {
-      fc.assert(
+    async (family, permits) => {
+      await fc.assert(
         fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
           const driver = new Driver({ time: 1000 });
           /**

@@ -3,7 +3,7 @@
 import { type CommandGroup, encodeCommand } from "@quorate/core";
 import { scaled } from "@quorate/test-kit";
 import { Driver, moduleOf } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Chance } from "../../../services/redis/test/module/compare/chance.ts";
 import type { Generator } from "../../../services/redis/test/module/compare/compare.ts";
@@ -467,8 +467,8 @@ describe("deleting a large collection", () => {
 });
 
 describe("the store", () => {
-  it("has no records left after all keys are flushed and all deadlines have passed", () => {
-    fc.assert(
+  it("has no records left after all keys are flushed and all deadlines have passed", async () => {
+    await fc.assert(
       fc.property(fc.nat(), (seed) => {
         const driver = new Driver({ config: { backgroundStepsPerCommit: 2500, logEntriesMax: 200 } });
         for (const commands of randomCommits(seed, 40)) {
@@ -500,8 +500,8 @@ describe("digests", () => {
       return driver.machine.digest;
     });
 
-  it("are equal after every commit on different stores", () => {
-    fc.assert(
+  it("are equal after every commit on different stores", async () => {
+    await fc.assert(
       fc.property(fc.nat(), (seed) => {
         const commits = randomCommits(seed, 12);
         const one = new Driver();
@@ -513,8 +513,8 @@ describe("digests", () => {
     );
   });
 
-  it("are equal if queries run between the steps of commits", () => {
-    fc.assert(
+  it("are equal if queries run between the steps of commits", async () => {
+    await fc.assert(
       fc.property(fc.nat(), (seed) => {
         const commits = randomCommits(seed, 12);
         const alone = new Driver();
@@ -546,8 +546,8 @@ describe("digests", () => {
     expect(outcomes[1]).toEqual(outcomes[0]);
   });
 
-  it("are equal after a restart and after restoring a snapshot", () => {
-    fc.assert(
+  it("are equal after a restart and after restoring a snapshot", async () => {
+    await fc.assert(
       fc.property(fc.nat(), fc.nat(11), (seed, at) => {
         const commits = randomCommits(seed, 12);
         const whole = new Driver();
@@ -616,9 +616,9 @@ describe("a snapshot", () => {
     expect([snapshot.index, snapshot.digest]).toEqual([before.index, before.digest]);
   });
 
-  it("is rejected without effect if any byte is modified", () => {
+  it("is rejected without effect if any byte is modified", async () => {
     const { pieces, ...head } = filled().snapshot();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.nat(), fc.nat(), fc.integer({ min: 1, max: 255 }), (at, position, flip) => {
         const piece = Uint8Array.from(pieces[at % pieces.length]!);
         piece[position % piece.length]! ^= flip;
@@ -640,10 +640,10 @@ describe("a snapshot", () => {
     expect(() => target.restore([...pieces, ...Array.from({ length: 2 }, () => entry)], head)).toThrow(/not in order/);
   });
 
-  it("is restored from pieces of any size, and rejected if the last byte is missing", () => {
+  it("is restored from pieces of any size, and rejected if the last byte is missing", async () => {
     const { pieces, ...head } = filled().snapshot();
     const whole = Buffer.concat([...pieces]);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.integer({ min: 400, max: 5_000 }), { minLength: 1 }), (sizes) => {
         const cut: Uint8Array[] = [];
         for (let at = 0, nth = 0; at < whole.length; at += cut.at(-1)!.length, nth++)

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import { toHex } from "@quorate/core";
 import { SEED } from "@quorate/test-kit";
 import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { POSTPONED } from "../src/accounts/postponed.ts";
 import { OK } from "../src/base/reply.ts";
@@ -210,9 +210,9 @@ it("a restored cluster grants no fencing token that the old cluster has granted 
   expect(tokenOf(three({ store }), "b")).toBeGreaterThan(Math.max(...lost));
 });
 
-it("a later restore has higher fencing tokens, whichever backup of any earlier cluster it takes", () => {
+it("a later restore has higher fencing tokens, whichever backup of any earlier cluster it takes", async () => {
   const restore = fc.record({ from: fc.nat(), afterMs: fc.integer({ min: 1, max: 1e9 }) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(restore, { maxLength: 5 }), (restores) => {
       const clusters = [three()];
       const tokenOf = (driver: Driver): number =>
@@ -305,7 +305,7 @@ describe("a change of the fault model", () => {
     expect(keep.mock.calls.length).toBe(0);
   });
 
-  it("gives equal digests with writes, restarts and snapshots at any step", () => {
+  it("gives equal digests with writes, restarts and snapshots at any step", async () => {
     const step = fc.record({
       writes: fc.array(fc.tuple(fc.constantFrom("SET", "DEL", "RPUSH"), fc.nat(2_500)), { maxLength: 20 }),
       next: fc.constantFrom("nothing", "restart", "snapshot"),
@@ -334,7 +334,7 @@ describe("a change of the fault model", () => {
       expect(steady.machine.digest).toHaveLength(64);
       expect([steady.machine.scrub(), disturbed.machine.scrub()]).toEqual([true, true]);
     });
-    fc.assert(property, { numRuns: 2, seed: SEED });
+    await fc.assert(property, { numRuns: 2, seed: SEED });
   });
 });
 

@@ -1,5 +1,5 @@
 import { type DriveOptions, Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { DEFAULT_CONFIG, POSTPONED } from "../src/index.ts";
 
@@ -24,7 +24,7 @@ function withUsers(options: DriveOptions = {}): { driver: Driver; as: (user: str
 }
 
 describe("ONCE", () => {
-  it("applies each id of each user once until it expires, and then leaves no record", () => {
+  it("applies each id of each user once until it expires, and then leaves no record", async () => {
     const request = fc.record({
       user: fc.constantFrom("ann", "bob", "cat"),
       id: fc.constantFrom("a", "b"),
@@ -52,7 +52,7 @@ describe("ONCE", () => {
       expect(driver.entries().filter(([key]) => /^x|replies\./.test(key))).toEqual([]);
       expect(driver.machine.stats.tenants[0]!.bytes).toBe(0);
     });
-    fc.assert(property, { numRuns: 30 });
+    await fc.assert(property, { numRuns: 30 });
   });
 
   it("keeps an id for ten minutes by default, also after FLUSHALL and a restart", () => {

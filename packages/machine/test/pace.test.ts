@@ -2,7 +2,7 @@
 
 import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { guardModules } from "../src/authoring/determinism.ts";
 import { databasePrefix, defineModule } from "../src/index.ts";
@@ -313,7 +313,7 @@ it("the data shrink to a lowered limit while large values displace small keys", 
   expect(bytes()).toBeLessThanOrEqual(0.9 * before);
 });
 
-it("no key is evicted and no write is refused while the data that have not expired fit", () => {
+it("no key is evicted and no write is refused while the data that have not expired fit", async () => {
   const loads = fc.record({
     policy: fc.constantFrom("noeviction", "allkeys-lru", "allkeys-random", "volatile-ttl"),
     keys: fc.constantFrom(0, 2000),
@@ -338,5 +338,5 @@ it("no key is evicted and no write is refused while the data that have not expir
     }
     expect(driver.machine.stats.data.evicted).toBe(0);
   });
-  fc.assert(property, { numRuns: scaled({ small: 3, all: 10 }) });
+  await fc.assert(property, { numRuns: scaled({ small: 3, all: 10 }) });
 });

@@ -1,5 +1,5 @@
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { SMALL_RECORD_BYTES } from "../src/base/layout.ts";
 import { MemoryStore } from "../src/store/memory-store.ts";
@@ -31,14 +31,14 @@ function openCache(bytesMax: number) {
 
 const keysOf = (prefix: string, count: number): string[] => Array.from({ length: count }, (_, at) => prefix + at);
 
-it("a cache of any size returns the records of the store", () => {
+it("a cache of any size returns the records of the store", async () => {
   const step = fc.record({
     action: fc.constantFrom("get", "peek", "write", "write"),
     key: fc.constantFrom(...keysOf("u", 6)),
     length: fc.constantFrom(undefined, 0, 10, 900, SMALL_RECORD_BYTES + 1),
   });
   const steps = fc.array(step, { minLength: 30, maxLength: 100 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(1, 1500, 3000, 1e6), steps, (bytesMax, steps) => {
       const { cache, store, write } = openCache(bytesMax);
       for (const [at, { action, key, length }] of steps.entries()) {

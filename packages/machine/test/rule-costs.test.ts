@@ -2,7 +2,7 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { redisModule } from "@quorate/redis/module";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { Permissions, rulesPermit } from "../src/access/permissions.ts";
 import { EVERYTHING } from "../src/access/rules.ts";
@@ -45,12 +45,12 @@ it("the memory of a user does not grow with the commands that it has tried", () 
   expect((liveBytes() - before) / users.length).toBeLessThan(20_000);
 });
 
-it("a user gets the same answers as a panel with the same rules, and may also attach a session", () => {
+it("a user gets the same answers as a panel with the same rules, and may also attach a session", async () => {
   const names = [...ruleNamesIn(table)];
   const some = ["@all", "set", "set|a", "object", "object|freq", "acl", "acl|setuser", "user.set", "script|load"];
   const name = fc.constantFrom(...some, ...names.filter((each) => each.startsWith("@")));
   const rule = fc.tuple(fc.constantFrom("+", "-"), name).map((parts) => parts.join(""));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(rule), fc.constantFrom("A", "b", "freq", "load", "help"), (rules, argument) => {
       const permissions = permissionsWith(rules);
       const differing = commands.filter((command) => {

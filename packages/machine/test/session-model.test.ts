@@ -2,7 +2,7 @@
 import type { Numbering } from "@quorate/core";
 import { scaled } from "@quorate/test-kit";
 import { Driver, encoded } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { packReply, type Reply, sized } from "../src/index.ts";
 
@@ -220,7 +220,7 @@ function commandOf(model: Model, step: Step): { user: string; words: readonly st
   return { user, words, numbering: { id, sequence, acknowledgedUpTo, ...order } };
 }
 
-it("sessions reply as their model does, and leave no record when they have ended", () => {
+it("sessions reply as their model does, and leave no record when they have ended", async () => {
   const property = fc.property(fc.array(step, { minLength: 60, maxLength: 120 }), (steps) => {
     const driver = new Driver({ config: CONFIG });
     const model = new Model();
@@ -246,10 +246,10 @@ it("sessions reply as their model does, and leave no record when they have ended
     driver.commit([]);
     expect([driver.recordsOf("replies.session", "replies.outcome"), driver.miscounted()]).toEqual([[], []]);
   });
-  fc.assert(property, { numRuns: scaled({ small: 60, all: 200, long: 5000 }), endOnFailure: true });
+  await fc.assert(property, { numRuns: scaled({ small: 60, all: 200, long: 5000 }), endOnFailure: true });
 });
 
-it("each repeat of a command pays for reading its stored reply", () => {
+it("each repeat of a command pays for reading its stored reply", async () => {
   const property = fc.property(fc.integer({ min: 3000, max: 6000 }), (length) => {
     const driver = new Driver({ config: { readBytesPerCommit: 100_000 } });
     const id: string = JSON.parse(driver.cli("SESSION.OPEN"));
@@ -258,5 +258,5 @@ it("each repeat of a command pays for reading its stored reply", () => {
     driver.apply([attempt]);
     expect(shown(driver.apply(Array(4).fill(attempt)).at(-1)!)).toBe("-postponed");
   });
-  fc.assert(property, { numRuns: 3 });
+  await fc.assert(property, { numRuns: 3 });
 });

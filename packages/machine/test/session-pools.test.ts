@@ -1,7 +1,7 @@
 // How the users of a tenant share sessions and stored replies.
 import { scaled } from "@quorate/test-kit";
 import { Driver, encoded } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { printReply } from "../src/base/print-reply.ts";
 
@@ -71,7 +71,7 @@ it("rejected numbers stay within the limit for replies", () => {
   expect([resolve(30), resolve(1)]).toEqual([expect.stringMatching(/WINDOW/), expect.stringMatching(/rejected/)]);
 });
 
-it("each user gets its share, and a tenant holds at most three limits for ten minutes, whatever its users do", () => {
+it("each user gets its share, and a tenant holds at most three limits for ten minutes, whatever its users do", async () => {
   const turn = fc.record({ count: fc.integer({ min: 2, max: SESSIONS }), bytes: fc.integer({ min: 1100, max: 9000 }) });
   const turns = fc.array(turn, { minLength: 8, maxLength: USERS - 3 });
   const property = fc.property(fc.constantFrom(0, 20_000), turns, (quota, each) => {
@@ -92,5 +92,5 @@ it("each user gets its share, and a tenant holds at most three limits for ten mi
     shop.passDeadlines(660_000);
     expect([shop.recordsOf("replies.session", "replies.outcome"), shop.miscounted()]).toEqual([[], []]);
   });
-  fc.assert(property, { numRuns: scaled({ small: 5, all: 20, long: 1000 }) });
+  await fc.assert(property, { numRuns: scaled({ small: 5, all: 20, long: 1000 }) });
 });

@@ -1,7 +1,7 @@
 import { type CommandGroup, encodeCommand, type Numbering } from "@quorate/core";
 import { scaled } from "@quorate/test-kit";
 import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { bytesOf } from "../src/base/byte-string.ts";
 import { printReply } from "../src/base/print-reply.ts";
@@ -289,9 +289,9 @@ describe("a session", () => {
     expect(new Driver().cli("SESSION.OPEN KEY abc")).toMatch(/as its 32 bytes/);
   });
 
-  it("applies every number at most once, with any order of retries and acknowledgements", () => {
+  it("applies every number at most once, with any order of retries and acknowledgements", async () => {
     const step = fc.record({ sequence: fc.integer({ min: 1, max: 30 }), lag: fc.nat(12), fresh: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
         const driver = new SessionDriver({ config: { sessionWindow: 8 } });
         const answers = new Map<number, string>();
@@ -371,9 +371,9 @@ describe("an ordered command", () => {
     expect(nameOf("ann", id, 2)).toBe(id);
   });
 
-  it("is applied once and in order, however its attempts are delayed or repeated", () => {
+  it("is applied once and in order, however its attempts are delayed or repeated", async () => {
     const attempt = fc.record({ sequence: fc.integer({ min: 1, max: 6 }), age: fc.nat(1), attaches: fc.nat(5) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(attempt, { minLength: 30, maxLength: 80 }), (attempts) => {
         const driver = new SessionDriver();
         let generation = 1;

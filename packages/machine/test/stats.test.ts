@@ -1,6 +1,6 @@
 import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import type { Reply } from "../src/index.ts";
 
@@ -26,9 +26,9 @@ const command = fc.oneof(
   fc.constant(["FLUSHALL"]),
 );
 
-it("the stats count the keys and leases that exist, after any commands", () => {
+it("the stats count the keys and leases that exist, after any commands", async () => {
   let mostLeases = 0;
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(fc.tuple(command, fc.nat(10)), { maxLength: 60, size: "max" }), (steps) => {
       const driver = new Driver();
       for (const [words, passes] of steps) {

@@ -1,7 +1,7 @@
 import { printReply } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
 import { Driver, moduleOf } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { utf8 } from "../src/base/byte-string.ts";
 import { databaseOf, keyOfName, nameOfKey } from "../src/base/database-names.ts";
@@ -157,9 +157,9 @@ describe("the change log", () => {
     ]);
   });
 
-  it("returns every revision exactly once to a reader, with any page and commit size", () => {
+  it("returns every revision exactly once to a reader, with any page and commit size", async () => {
     const sizes = fc.array(fc.integer({ min: 0, max: 40 }), { minLength: 1, maxLength: 20 });
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, fc.integer({ min: 1, max: 50 }), (commits, page) => {
         const driver = new Driver();
         for (const size of commits) driver.commit(Array.from({ length: size }, (_, n) => ["SET", `k${n}`, "v"]));
@@ -235,9 +235,9 @@ describe("a rate limit", () => {
     expect(driver.cli("EXISTS r")).toBe("(integer) 0");
   });
 
-  it("never allows more units than the limit plus those regained, in any period", () => {
+  it("never allows more units than the limit plus those regained, in any period", async () => {
     const gaps = fc.array(fc.integer({ min: 0, max: 400 }), { maxLength: 150 });
-    fc.assert(
+    await fc.assert(
       fc.property(gaps, fc.integer({ min: 1, max: 7 }), (waits, limit) => {
         const driver = new Driver({ time: 1_000_000 });
         const taken: number[] = [];
@@ -272,9 +272,9 @@ it("a function that an administrator calls cannot change the belongings of other
   expect(state()).toEqual(before);
 });
 
-it("the name of a change tells the database and the key, whichever bytes the key begins with", () => {
+it("the name of a change tells the database and the key, whichever bytes the key begins with", async () => {
   const key = fc.string({ unit: fc.constantFrom("\0", "\x01", "\x0f", "\x10", "\x11", "a"), maxLength: 5 });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.constantFrom(0, 1, 15, 16, 17), key, (database, key) => {
       const name = nameOfKey(database, key);
       expect([databaseOf(name), keyOfName(name)]).toEqual([database, key]);

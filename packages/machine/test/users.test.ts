@@ -1,6 +1,6 @@
 import { redisModule } from "@quorate/redis/module";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { rulesPermit } from "../src/access/permissions.ts";
 import { commandTable, defineModule, type Reply, ruleNamesIn, userChanges } from "../src/index.ts";
@@ -109,8 +109,8 @@ describe("the set of users", () => {
     .map(([who, all]) => `USER.SET ${who} ${all.join(" ")}`);
   const drop = name.map((who) => `USER.DROP ${who}`);
 
-  it("always includes one that can sign in and administer users", () => {
-    fc.assert(
+  it("always includes one that can sign in and administer users", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.oneof(set, drop), { maxLength: 40 }), (lines) => {
         const driver = new Driver();
         let closed = false;
@@ -173,7 +173,7 @@ describe("commandsWithin", () => {
     return table.get(command!.toLowerCase())!.within!(args);
   };
 
-  it("returns the nested commands of every command that runs others", () => {
+  it("returns the nested commands of every command that runs others", async () => {
     expect(within("FENCE server 1 SET a 1")).toEqual([["SET", "a", "1"]]);
     expect(within("TIMER.SET t 5 DEL a")).toEqual([["DEL", "a"]]);
     expect(within("TIMER.AT t 5 DEL a")).toEqual([["DEL", "a"]]);
@@ -184,7 +184,7 @@ describe("commandsWithin", () => {
     expect(within("TXN.EXEC 1 a 7 2 GET a 1 DBSIZE")).toEqual([["GET", "a"], ["DBSIZE"]]);
     for (const command of table.values()) {
       if (command.within === undefined) continue;
-      fc.assert(fc.property(fc.array(fc.string()), (args) => Array.isArray(command.within?.(args))));
+      await fc.assert(fc.property(fc.array(fc.string()), (args) => Array.isArray(command.within?.(args))));
     }
   });
 

@@ -37,4 +37,4 @@ process.exitCode = await runCommand(process.argv.slice(2), {
     killAfter: (ms) => void setTimeout(() => process.kill(process.pid, "SIGKILL"), ms).unref(),
   },
 });
-if (process.connected) process.disconnect();
+if (process.connected) process.disconnect?.();

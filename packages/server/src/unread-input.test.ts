@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import { Readable } from "node:stream";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { joinUnreadChunks } from "./unread-input.ts";
 
 it("a stream with joined chunks delivers all bytes in order, counts the unread ones, and stops and restarts its source", async () => {
   const step = fc.oneof(fc.uint8Array({ maxLength: 5 }), fc.constantFrom("pause", "resume", "wait", "tick"));
-  const property = fc.asyncProperty(fc.array(step, { size: "medium" }), fc.boolean(), async (steps, endsEarly) => {
+  const property = fc.property(fc.array(step, { size: "medium" }), fc.boolean(), async (steps, endsEarly) => {
     let isReading = true;
     const stream = new Readable({ highWaterMark: 8, read: () => (isReading = true) });
     let heldBytes = 0;

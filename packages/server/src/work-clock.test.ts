@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { WorkClock } from "./work-clock.ts";
 
@@ -6,8 +6,8 @@ const MS = fc.constantFrom(0, 0, 0.25, 1, 50);
 /** A time in which the process computes, waits for the disk, and does not run. */
 const PERIOD = fc.record({ cpu: MS, disk: fc.constantFrom(0, 0, 0, 30), pause: MS });
 
-it("the work clock counts computing and the disk, and leaves out pauses, with an error of at most 2 ms", () => {
-  fc.assert(
+it("the work clock counts computing and the disk, and leaves out pauses, with an error of at most 2 ms", async () => {
+  await fc.assert(
     fc.property(fc.array(PERIOD), (periods) => {
       const usage = { userCPUTime: 0, systemCPUTime: 0, majorPageFault: 0 };
       let now = 0;

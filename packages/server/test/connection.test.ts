@@ -1,7 +1,7 @@
 import { bytesOf, CommandError, NULL, type Reply } from "@quorate/machine";
 import { scaled, waitUntil } from "@quorate/test-kit";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { OPEN } from "../../../services/redis/test/server/open-server.ts";
 import type { Access } from "../src/access/access.ts";
@@ -13,14 +13,14 @@ import { connect, ManualReplica, replied, words } from "./connect.ts";
 const isWrite = (name: string): boolean => name.startsWith("SET");
 
 describe("Connection", () => {
-  it("submits and answers all commands in order, whatever the order of the replies", () => {
+  it("submits and answers all commands in order, whatever the order of the replies", async () => {
     const step = fc.oneof(
       fc.constantFrom("write" as const, "read" as const, "local" as const),
       // Whether a blocking command of another client is in the log.
       fc.boolean(),
       fc.record({ settle: fc.nat(), how: fc.constantFrom("reply", "reply", "reply", "refuse") }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const manual = new ManualReplica(createSoloReplica());
         let heldBytes = 0;

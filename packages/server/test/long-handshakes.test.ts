@@ -63,7 +63,7 @@ describe.each(["TLSv1.2", "TLSv1.3"] as const)("with %s", (maxVersion) => {
     dial({ ...forgedChain(6), maxVersion }).write(input);
     const [socket] = (await once(server, "secureConnection")) as [TLSSocket];
     const chunks: Buffer[] = [];
-    socket.on("data", (chunk) => chunks.push(chunk));
+    socket.on("data", (chunk: Buffer) => chunks.push(chunk));
     await waitUntil(() => Buffer.concat(chunks).length >= input.length);
     expect(Buffer.concat(chunks).equals(input)).toBe(true);
   });

@@ -3,7 +3,7 @@ import { Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { sliceOutput } from "../src/socket-input.ts";
 
@@ -12,7 +12,7 @@ const SLICE_BYTES = 16;
 it("sends all output in order and in slices", async () => {
   const part = fc.oneof(fc.string({ unit: "grapheme" }), fc.uint8Array({ maxLength: 50, size: "max" }));
   await fc.assert(
-    fc.asyncProperty(fc.array(part), async (parts) => {
+    fc.property(fc.array(part), async (parts) => {
       const writes: Buffer[] = [];
       const write = (bytes: Buffer, done: () => void): void => {
         writes.push(bytes);

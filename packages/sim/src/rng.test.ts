@@ -1,6 +1,6 @@
 // Every simulated run depends on the random generator. These tests check it against a recorded stream of values, check that its
 // distribution is uniform, and check that its forks are independent.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { createRng } from "./rng.ts";
 
@@ -50,8 +50,8 @@ describe("createRng", () => {
     }
   });
 
-  it("draws integers evenly and within bounds", () => {
-    fc.assert(
+  it("draws integers evenly and within bounds", async () => {
+    await fc.assert(
       fc.property(fc.integer(), fc.integer({ min: 1, max: 2 ** 32 }), (seed, below) => {
         const draw = createRng(seed).integer(below);
         return Number.isInteger(draw) && draw >= 0 && draw < below;

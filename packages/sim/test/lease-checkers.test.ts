@@ -1,5 +1,5 @@
 // The models of queues and locks, and the checker of leases.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type Acquisition, checkLeases, type LeaseUse } from "../src/checkers/leases.ts";
 import { LockModel, type LockOperation } from "../src/checkers/lock-model.ts";
@@ -36,8 +36,8 @@ describe("the queue model", () => {
     });
   };
 
-  it("accepts every history of a correct queue, with overlaps and unknown results", () => {
-    fc.assert(
+  it("accepts every history of a correct queue, with overlaps and unknown results", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.boolean(), { maxLength: 30 }), widths, fc.nat(29), (pushes, by, lost) => {
         const operations = stretched(serve(pushes), by);
         const open = operations.map((operation, at) =>
@@ -78,9 +78,9 @@ describe("the lock model", () => {
   const check = (operations: readonly (LockOperation & Interval)[]) =>
     search(operations, new LockModel(operations), BUDGET).kind;
 
-  it("accepts every history of a correct lock, whose leases end at any time", () => {
+  it("accepts every history of a correct lock, whose leases end at any time", async () => {
     const acts = fc.array(fc.constantFrom("ask", "use", "stale", "release", "end", "lost"), { maxLength: 30 });
-    fc.assert(
+    await fc.assert(
       fc.property(acts, widths, (actions, by) => {
         let token = 0;
         let held = false;

@@ -1,7 +1,7 @@
 // Runs before each test file (`setupFiles`): fixes the seed and registers the clean-ups. Hooks that are registered first run
 // last, so the resources that the test kit started still exist during a test's own clean-ups.
 import { existsSync, readFileSync } from "node:fs";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterAll, beforeEach, type RunnerTestFile } from "vitest";
 import { beginScope, endScope } from "./clean-up.ts";
 import { SEED } from "./seed.ts";

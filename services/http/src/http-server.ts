@@ -159,7 +159,7 @@ class HttpServer implements ClientServer {
       keepAliveTimeout: this.#limits.idleTimeoutMs,
       connectionsCheckingInterval: Math.min(1000, headTimeoutMs),
       noDelay: true,
-      // Older versions of Node ignore this option and emit `upgrade` for every protocol; see `#upgrade`.
+      // Clients may offer other protocols, such as h2c. Node.js then answers in HTTP/1.1.
       shouldUpgradeCallback: isForSockets,
     };
     this.#server =
@@ -393,10 +393,9 @@ class HttpServer implements ClientServer {
   async #upgrade(request: IncomingMessage, socket: Socket, head: Buffer): Promise<void> {
     socket.on("error", () => socket.destroy());
     if (unfinishedResponse(socket) !== undefined) return void socket.destroy();
-    // Clients may offer other protocols, such as h2c. Answer those in HTTP/1.1.
     const exchange = new Exchange(this.#context, request, responseOn(request, socket));
     const { path } = exchange;
-    if (!isForSockets(request) || !(path === SOCKET_PATH || isTunnelPath(path) || this.#routes.has(path))) {
+    if (!(path === SOCKET_PATH || isTunnelPath(path) || this.#routes.has(path))) {
       // Node does not parse the body of an upgrade request.
       if (hasBody(request)) exchange.sendProblem(badRequest("send requests with a body without an Upgrade header"));
       else {

@@ -1,6 +1,6 @@
 import type { MemberChange } from "@quorate/client/api";
 import { defaultCrash, firstEpoch, totalStake } from "@quorate/core";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { planChange, type Situation, stageOf } from "./member-plan.ts";
 
@@ -70,9 +70,9 @@ describe("the plan of a change", () => {
     expect(stageOf(situation([2, 1, 1])).quorum).toEqual({ unit: "stake", needed: 3, of: 4 });
   });
 
-  it("counts the failures that every choice of working members survives", () => {
+  it("counts the failures that every choice of working members survives", async () => {
     const member = fc.record({ stake: fc.integer({ min: 1, max: 5 }), isFailed: fc.boolean() });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(member, { minLength: 1, maxLength: 6 }), (members) => {
         const stakes = members.map(({ stake }) => stake);
         const working = members.filter(({ isFailed }) => !isFailed).map(({ stake }) => stake);

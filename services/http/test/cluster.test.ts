@@ -4,7 +4,7 @@ import type { Change } from "@quorate/client/api";
 import { type ClientServer, createAccess, type RunningReplica } from "@quorate/server";
 import { atScale, waitUntil } from "@quorate/test-kit";
 import { testHost } from "@quorate/test-kit/host";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { createLocalCluster, type LocalCluster } from "quorate/internals";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { startHttpServer } from "../src/http-server.ts";
@@ -88,7 +88,7 @@ describe("HTTP servers of a cluster", () => {
       const cluster = await openCluster();
       let first = 1;
       await fc.assert(
-        fc.asyncProperty(
+        fc.property(
           fc.array(
             fc.record({
               kind: fc.constantFrom("write", "write", "move", "stop", "start"),

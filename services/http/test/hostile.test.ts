@@ -3,7 +3,7 @@
 import { atScale, scaled, useSlowSteps, waitUntil } from "@quorate/test-kit";
 import { testHost } from "@quorate/test-kit/host";
 import { createSoloReplica } from "@quorate/test-kit/solo-replica";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { startHttpServer } from "../src/http-server.ts";
 import { JsonWriter } from "../src/json-bytes.ts";
@@ -224,7 +224,7 @@ describe("invalid requests", () => {
     socket.write(
       `${line} HTTP/1.1\r\nHost: localhost\r\nConnection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABkAAQAAP__\r\nContent-Type: application/json\r\nContent-Length: ${body.length}\r\n\r\n${body}`,
     );
-    // Newer versions of Node ignore the upgrade and answer in HTTP/1.1.
+    // Node.js ignores the upgrade and answers in HTTP/1.1.
     const text = await Promise.race([
       end,
       new Promise<string>((resolve) => socket.once("data", (chunk) => resolve(String(chunk)))),
@@ -258,7 +258,7 @@ describe("invalid requests", () => {
       ),
     });
     await fc.assert(
-      fc.asyncProperty(fc.constantFrom(...whole), fc.array(edit, { maxLength: 4 }), async (text, edits) => {
+      fc.property(fc.constantFrom(...whole), fc.array(edit, { maxLength: 4 }), async (text, edits) => {
         let bytes = Buffer.from(text, "latin1");
         for (const { at, cut, put } of edits)
           bytes = Buffer.concat([bytes.subarray(0, at), Buffer.from(put), bytes.subarray(at + cut)]);

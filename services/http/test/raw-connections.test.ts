@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { connect as connectTcp, type Socket } from "node:net";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { atScale, scaled, usedBytes, waitUntil } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { WebSocket } from "ws";
 import { UnfinishedMessage } from "../src/unfinished-messages.ts";
@@ -38,7 +38,7 @@ it("no sequence of pipelined requests causes an error in the server, or keeps a 
   const { connect, fetch, lines, replica } = await openServer();
   const sequences = [
     ...NAMES.flatMap((first) => NAMES.map((second) => [first, second])),
-    ...fc.sample(fc.array(fc.constantFrom(...NAMES), { maxLength: 6 }), scaled({ small: 20, all: 200, long: 5000 })),
+    ...await fc.sample(fc.array(fc.constantFrom(...NAMES), { maxLength: 6 }), { numRuns: scaled({ small: 20, all: 200, long: 5000 }) }),
   ];
   for (const sequence of sequences) {
     const socket = connect();

@@ -1,6 +1,6 @@
 import { createConnection } from "node:net";
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { openServer, readToEnd } from "./open-server.ts";
 
@@ -10,7 +10,7 @@ describe("/v1/kv/{key}", () => {
   it("stores any bytes under keys of any bytes", async () => {
     const { fetch, replica } = await openServer();
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.uint8Array({ minLength: 1, maxLength: 40 }),
         fc.uint8Array({ maxLength: 300 }),
         async (key, value) => {

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import type { SocketRequest, SocketResponse } from "@quorate/client/api";
 import { atScale, scaled, waitUntil } from "@quorate/test-kit";
 import { useTestClock } from "@quorate/test-kit/clock";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
 import { type OpenServer, openServer, readToEnd } from "./open-server.ts";
@@ -212,7 +212,7 @@ describe("/v1/ws", () => {
       text,
       json.map(([head, rest]) => JSON.stringify({ ...head, ...rest })),
     );
-    for (const message of fc.sample(messages, scaled({ small: 50, all: 50, long: 5000 }))) {
+    for (const message of await fc.sample(messages, { numRuns: scaled({ small: 50, all: 50, long: 5000 }) })) {
       const client = await open(server);
       client.socket.send(message);
       await client.run("PING");

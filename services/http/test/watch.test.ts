@@ -1,7 +1,7 @@
 import { get, type IncomingMessage } from "node:http";
 import type { Change } from "@quorate/client/api";
 import { atScale, scaled, waitUntil } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { openServer } from "./open-server.ts";
 import { type Stream, watch } from "./watch-stream.ts";
@@ -32,7 +32,7 @@ describe("/v1/watch", () => {
     const open = await openServer();
     let revision = 0;
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.array(
           fc.oneof(
             {

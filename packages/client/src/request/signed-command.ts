@@ -28,7 +28,7 @@ export async function createSigner(): Promise<Signer> {
     throw new QuorateError(
       "NOTSUPPORTED",
       "writes to a Byzantine-tolerant cluster need Ed25519 signatures, which this platform lacks: " +
-        "use a newer browser in a secure context, or Node.js 20.19 or newer",
+        "use a newer browser in a secure context, or Node.js 26 or newer",
       { cause: error },
     );
   }

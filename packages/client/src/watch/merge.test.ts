@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { Change, ChangeStreamEvent } from "../base/api.ts";
 import { merge } from "./merge.ts";
@@ -94,7 +94,7 @@ describe("merge", () => {
     );
     const steps = fc.array(fc.integer({ min: 1, max: 12 }), { minLength: 1, maxLength: 4 });
     await fc.assert(
-      fc.asyncProperty(
+      fc.property(
         fc.scheduler(),
         fc.integer({ min: 1, max: 2 }),
         revisions,

@@ -101,13 +101,13 @@ export class Link {
       this.#sockets.add(socket);
       socket.setNoDelay(true).on("error", end).on("close", end);
     }
-    browser.on("data", (bytes) => {
+    browser.on("data", (bytes: Buffer) => {
       const [, method] = /^([A-Z]+) \//.exec(bytes.toString("latin1", 0, 20)) ?? [];
       // Without a method, the bytes are the body of the previous request.
       if (method !== undefined) isPreflight = method === "OPTIONS";
       replica.write(bytes);
     });
-    replica.on("data", (bytes) => {
+    replica.on("data", (bytes: Buffer) => {
       if (isPreflight || this.forwards()) browser.write(this.alters(bytes));
       else end();
     });

@@ -1,5 +1,5 @@
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { decodeUtf8, encodeUtf8, fromHex, toHex } from "../bytes.ts";
 import type { Command } from "../ports.ts";
@@ -26,8 +26,8 @@ const SET: Command = {
 };
 
 describe("a command", () => {
-  it("is equal after encoding and decoding", () => {
-    fc.assert(
+  it("is equal after encoding and decoding", async () => {
+    await fc.assert(
       fc.property(commands, (command) => {
         expect(checkCommand(command)).toBeUndefined();
         expect(decodeCommand(encodeCommand(command))).toEqual(command);
@@ -35,8 +35,8 @@ describe("a command", () => {
     );
   });
 
-  it("has one encoding", () => {
-    fc.assert(
+  it("has one encoding", async () => {
+    await fc.assert(
       fc.property(commands, fc.nat(), fc.nat(255), (command, at, byte) => {
         const bytes = encodeCommand(command);
         bytes[at % bytes.length] = byte;
@@ -97,8 +97,8 @@ describe("a command", () => {
 describe("UTF-8", () => {
   const strict = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true });
 
-  it("is encoded as by TextEncoder, lone surrogates included", () => {
-    fc.assert(
+  it("is encoded as by TextEncoder, lone surrogates included", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.integer({ min: 0, max: 0x10ffff })).map((points) => String.fromCodePoint(...points)),
         fc.string({ unit: fc.nat(0xffff).map((c) => String.fromCharCode(c)) }),
@@ -110,11 +110,11 @@ describe("UTF-8", () => {
     );
   });
 
-  it("is decoded as by a strict TextDecoder", () => {
+  it("is decoded as by a strict TextDecoder", async () => {
     const near = fc.array(
       fc.constantFrom(0x41, 0x80, 0xbf, 0xc0, 0xc2, 0xe0, 0xa0, 0xed, 0xef, 0xf0, 0x90, 0xf4, 0x8f, 0xf8),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.oneof(
           fc.uint8Array({ maxLength: 8 }),

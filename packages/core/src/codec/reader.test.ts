@@ -1,5 +1,5 @@
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { InvariantError } from "../invariant.ts";
 import { Reader } from "./reader.ts";
@@ -19,8 +19,8 @@ const numbers = fc.oneof(
 );
 
 describe("a varint", () => {
-  it("is equal after writing and reading, and has the size that varintBytes returns", () => {
-    fc.assert(
+  it("is equal after writing and reading, and has the size that varintBytes returns", async () => {
+    await fc.assert(
       fc.property(numbers, (value) => {
         const bytes = written(value);
         const reader = new Reader(bytes);
@@ -33,8 +33,8 @@ describe("a varint", () => {
     );
   });
 
-  it("has one encoding", () => {
-    fc.assert(
+  it("has one encoding", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ minLength: 1, maxLength: 10 }), (bytes) => {
         const reader = new Reader(bytes);
         const value = reader.varint();
@@ -89,8 +89,8 @@ describe("a reader", () => {
     expect(reader.failure?.code).toBe("non-canonical");
   });
 
-  it("rejects a count or a length that exceeds the remaining bytes, before it allocates", () => {
-    fc.assert(
+  it("rejects a count or a length that exceeds the remaining bytes, before it allocates", async () => {
+    await fc.assert(
       fc.property(numbers, fc.nat(40), fc.integer({ min: 1, max: 8 }), (claimed, left, entryBytesMin) => {
         const bytes = Uint8Array.from([...written(claimed), ...new Uint8Array(left)]);
         const counting = new Reader(bytes);

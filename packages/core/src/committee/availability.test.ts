@@ -1,5 +1,5 @@
 // Compares availability, tolerance and minimal quorums with an enumeration of all sets of members.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { availability, countMinimalQuorums, minimalQuorums, tolerance } from "./availability.ts";
 import { ConfigurationError, defaultCrash, thresholds as thresholdsOf } from "./quorum.ts";
@@ -19,7 +19,7 @@ const weighedArb = stakesArb.chain((stakes) =>
 );
 
 describe("availability", () => {
-  it("is the total probability of all sets of members that reach the stake", () => {
+  it("is the total probability of all sets of members that reach the stake", async () => {
     const arb = weighedArb.chain(({ stakes, needed }) =>
       fc.record({
         stakes: fc.constant(stakes),
@@ -30,7 +30,7 @@ describe("availability", () => {
         }),
       }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(arb, ({ stakes, needed, reliabilities }) => {
         let expected = 0;
         for (const set of allSets(stakes.length)) {
@@ -70,8 +70,8 @@ describe("availability", () => {
 });
 
 describe("minimal quorums", () => {
-  it("are the sets that reach the stake and need every member for it", () => {
-    fc.assert(
+  it("are the sets that reach the stake and need every member for it", async () => {
+    await fc.assert(
       fc.property(weighedArb, ({ stakes, needed }) => {
         const expected = allSets(stakes.length).filter(
           (set) =>
@@ -102,7 +102,7 @@ describe("minimal quorums", () => {
 });
 
 describe("tolerance", () => {
-  it("equals the result of an enumeration", () => {
+  it("equals the result of an enumeration", async () => {
     const arb = stakesArb.chain((stakes) => {
       const total = stakeOf(stakes, [...stakes.keys()]);
       return fc
@@ -112,7 +112,7 @@ describe("tolerance", () => {
           thresholds: thresholdsOf(stakes, { byzantine, crash: crash % (defaultCrash(total, byzantine) + 1) }),
         }));
     });
-    fc.assert(
+    await fc.assert(
       fc.property(arb, ({ stakes, thresholds }) => {
         const sets = allSets(stakes.length);
         const within = (amount: number) => {

@@ -1,6 +1,6 @@
 // Compares thresholds with worked examples, and with a model that checks every set of members.
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { InvariantError } from "../invariant.ts";
 import {
@@ -92,8 +92,8 @@ describe("the model of all sets of members", () => {
     return { stakes, amounts: thresholds(stakes, { byzantine, crash: c % (defaultCrash(total, byzantine) + 1) }) };
   });
 
-  it("finds no violation with random stakes", () => {
-    fc.assert(
+  it("finds no violation with random stakes", async () => {
+    await fc.assert(
       fc.property(committeeArb, ({ amounts, stakes }) => {
         expect(findViolations(stakes, amounts)).toEqual([]);
       }),
@@ -101,11 +101,11 @@ describe("the model of all sets of members", () => {
     );
   });
 
-  it("finds no violation in changed thresholds that satisfy all invariants, and finds some in others", () => {
+  it("finds no violation in changed thresholds that satisfy all invariants, and finds some in others", async () => {
     let valid = 0;
     let invalid = 0;
     const changeArb = fc.tuple(fc.constantFrom("quorum", "readQuorum", "skip", "link"), fc.constantFrom(-2, -1, 1, 2));
-    fc.assert(
+    await fc.assert(
       fc.property(committeeArb, changeArb, ({ amounts, stakes }, [name, by]) => {
         const changed = { ...amounts, [name]: amounts[name as "quorum"] + by };
         const violations = findViolations(stakes, changed);

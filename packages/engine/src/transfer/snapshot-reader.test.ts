@@ -1,13 +1,13 @@
 import { concatBytes, Writer } from "@quorate/core";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import type { Place } from "../epochs/frames.ts";
 import { FIRST_PLACE, isBefore, SnapshotReader } from "./snapshot-reader.ts";
 
 const KEYS = fc.uniqueArray(fc.uint8Array({ minLength: 1, maxLength: 3, max: 2 }), { minLength: 1, selector: String });
 
-it("chunks of any size make up the snapshot, and a new reader finds each of them at its place", () => {
-  fc.assert(
+it("chunks of any size make up the snapshot, and a new reader finds each of them at its place", async () => {
+  await fc.assert(
     fc.property(KEYS, fc.integer({ min: 1, max: 300 }), fc.integer({ min: 1, max: 4 }), (keys, size, perPiece) => {
       const entries = keys.toSorted(Buffer.compare).map((key, nth) => {
         const writer = new Writer();

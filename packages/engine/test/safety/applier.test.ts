@@ -1,5 +1,5 @@
 // The applier under random waits, pauses inside commits, and snapshots that replace the state at any of those moments.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Applier } from "../../src/apply/applier.ts";
 import { DEFAULT_RULES, DEFAULT_TUNING } from "../../src/options.ts";
@@ -54,7 +54,7 @@ function openApplier(machine: Machine) {
   return { applier: new Applier(core as never, DEFAULT_TUNING, ports as never), commits };
 }
 
-it("commits begin in order and never during a wait, and the applier knows where the state is", () => {
+it("commits begin in order and never during a wait, and the applier knows where the state is", async () => {
   const step = fc.record({
     event: fc.constantFrom("commit", "commit", "run", "run", "run", "snapshot"),
     wait: fc.option(fc.constantFrom(...WAITS), { nil: undefined, freq: 2 }),
@@ -79,7 +79,7 @@ it("commits begin in order and never during a wait, and the applier knows where 
       if (commits.length === 0 || machine.isInCommit) expect(applier.wait).toBeUndefined();
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
   expect(interruptedCount).toBeGreaterThan(0);
 });
 

@@ -1,6 +1,6 @@
 // Rules 31 and 32 of docs/safety.md: when a member applies a commit that it cannot count, and when it skips the counters.
 import { COUNTERS, COUNTERS_OFF, COUNTERS_ONCE, createCommittee, NOTHING, printSkip, type Skip } from "@quorate/core";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { type CounterReport, Vouchers } from "../../src/apply/vouchers.ts";
 import { decodeFrame, encodeFrame, type Frame } from "../../src/epochs/frames.ts";
@@ -142,7 +142,7 @@ it.each([
   expect(conductOf("waiting waiting waiting", mark)).toBe(conduct);
 });
 
-it("a member asks for a snapshot exactly if an honest member has been past its commit for 1 s, and none vouches", () => {
+it("a member asks for a snapshot exactly if an honest member has been past its commit for 1 s, and none vouches", async () => {
   const name = fc.constantFrom("down", "waiting", "applied", "stopped", "stopped");
   const event = fc.constantFrom("none", "none", "none", "snapshot", "counts");
   const step = fc.record({ others: fc.tuple(name, name, name), ms: fc.constantFrom(1, 499, 500, 1000), event });
@@ -170,7 +170,7 @@ it("a member asks for a snapshot exactly if an honest member has been past its c
       requests += Number(vouchers.needsState);
     }
   });
-  fc.assert(property);
+  await fc.assert(property);
   expect(requests).toBeGreaterThan(0);
 });
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { assert, it } from "vitest";
 import { Batch } from "../store/batch.ts";
 import { MemoryStore } from "../store/memory-store.ts";
@@ -24,8 +24,8 @@ const change = fc.record({
   isUndone: fc.nat(7).map((n) => n === 0),
 });
 
-it("the next deadline is the earliest one after any additions, removals and rollbacks", () => {
-  fc.assert(
+it("the next deadline is the earliest one after any additions, removals and rollbacks", async () => {
+  await fc.assert(
     fc.property(fc.array(change), (changes) => {
       const batch = new Batch(new MemoryStore());
       const deadlines = new Deadlines(batch, unpackMeta(undefined), { remove() {} });

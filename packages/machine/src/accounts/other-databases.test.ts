@@ -1,11 +1,11 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { type Database, newDatabase } from "../base/database-names.ts";
 import { OtherDatabases } from "./other-databases.ts";
 
-it("has the entries and the order of a map, and keeps its earlier versions", () => {
+it("has the entries and the order of a map, and keeps its earlier versions", async () => {
   const changes = fc.array(fc.tuple(fc.nat(20), fc.nat(20)), { maxLength: 60, size: "max" });
-  fc.assert(
+  await fc.assert(
     fc.property(changes, (list) => {
       const versions: (readonly [OtherDatabases, Map<number, Database>])[] = [[new OtherDatabases(), new Map()]];
       for (const [at, [removed, added]] of list.entries()) {

@@ -1,5 +1,5 @@
 import { serialize } from "node:v8";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { ByteMap } from "./byte-map.ts";
 
@@ -12,11 +12,11 @@ it("a text that is built from a key of ByteMap takes one byte for each character
   expect(serialize([...map.keys()][0]!.repeat(100)).length).toBeLessThan(1100);
 });
 
-it("ByteMap has the entries of a Map, in the same order", () => {
+it("ByteMap has the entries of a Map, in the same order", async () => {
   const step = fc.tuple(fc.constantFrom("set", "set", "set", "delete", "delete", "clear"), fc.nat(KEYS.length - 1));
   const numbered = (entries: Iterable<[string, number]>): unknown =>
     Array.from(entries, ([key, value]) => [KEYS.indexOf(key), value]);
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
       const map = new ByteMap<number>();
       const model = new Map<string, number>();

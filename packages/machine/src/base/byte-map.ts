@@ -1,7 +1,7 @@
 // A map and a set for strings that clients choose. Use them instead of `Map` and `Set` for such keys.
 //
-// V8 hashes most strings with a secret seed, but not all. The hash of an array index such as "65536" is its value (Node.js
-// 20.19), and that of a string above 16,383 characters is its length. With such keys in one bucket, a command that fits its
+// V8 hashes most strings with a secret seed, but not all. The hash of an array index such as "65536" can be its value,
+// and that of a string above 16,383 characters is its length. With such keys in one bucket, a command that fits its
 // budget takes half a minute. So short numbers get a prefix here, and long strings are found in a tree.
 //
 // Entries are in the order of insertion, as in a `Map`.

@@ -2,7 +2,7 @@
 // `TreeValue`).
 import assert from "node:assert/strict";
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { ByteString } from "./byte-string.ts";
 import { type ByteTree, byteTree, type TreeValue, treeRange } from "./byte-tree.ts";
@@ -38,8 +38,8 @@ function expectSame({ tree, model }: Side): void {
 }
 
 describe("a byte tree", () => {
-  it("has the same content as a map, also after cloning", () => {
-    fc.assert(
+  it("has the same content as a map, also after cloning", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 25 }), (steps) => {
         let here: Side = { tree: byteTree(), model: new Map() };
         let other: Side = { tree: byteTree(), model: new Map() };

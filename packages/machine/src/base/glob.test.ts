@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { globOf } from "./glob.ts";
 
@@ -43,10 +43,10 @@ function restAfterOne(pattern: string, character: string): string | undefined {
 }
 
 describe("a pattern", () => {
-  it("matches the same texts as a simple recursive implementation", () => {
+  it("matches the same texts as a simple recursive implementation", async () => {
     const words = (symbols: string, maxLength: number): fc.Arbitrary<string> =>
       fc.string({ unit: fc.constantFrom(...symbols), maxLength });
-    fc.assert(
+    await fc.assert(
       fc.property(words("**??aabc[]^-\\\xff", 10), words("aaabc-]^\\\xff", 8), (pattern, text) => {
         assert.equal(globOf(pattern)(text), model(pattern, text));
       }),

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { checkTree } from "../../test/check-tree.ts";
 import { byteString } from "../base/byte-string.ts";
@@ -62,8 +62,8 @@ const keyedStep = fc.oneof(
 );
 
 describe("a counted index ordered by key", () => {
-  it("has the same content as a sorted map after any operations", () => {
-    fc.assert(
+  it("has the same content as a sorted map after any operations", async () => {
+    await fc.assert(
       fc.property(fc.array(keyedStep, { maxLength: 120 }), fc.nat(), (steps, salt) => {
         const { tree, batch } = newTree();
         const model = new Map<string, string>();
@@ -115,8 +115,8 @@ describe("a counted index that starts unsorted", () => {
     value: fc.constantFrom("", "v", "w".repeat(400)),
   });
 
-  it("keeps the order of insertion in its first node, and is sorted afterwards", () => {
-    fc.assert(
+  it("keeps the order of insertion in its first node, and is sorted afterwards", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 80 }), (steps) => {
         const batch = new Batch(new MemoryStore());
         const tree = new CountedIndex(nodesOver(batch), TREE, undefined, true);
@@ -205,8 +205,8 @@ describe("a counted index ordered by position", () => {
     value: fc.oneof(bytes(8), fc.constant("y".repeat(1500))),
   });
 
-  it("has the same content as an array after any operations", () => {
-    fc.assert(
+  it("has the same content as an array after any operations", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
         const { tree, batch } = newTree();
         const model: string[] = [];

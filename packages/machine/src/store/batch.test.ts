@@ -1,5 +1,5 @@
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { ByteString } from "../base/byte-string.ts";
 import type { Range } from "../base/byte-tree.ts";
@@ -96,8 +96,8 @@ const step = fc.oneof(
 );
 
 describe("a batch", () => {
-  it("returns the content of the store with its own writes applied", () => {
-    fc.assert(
+  it("returns the content of the store with its own writes applied", async () => {
+    await fc.assert(
       fc.property(
         fc.uniqueArray(key, { maxLength: KEYS, size: "max" }),
         fc.array(step, { maxLength: 60, size: "max" }),

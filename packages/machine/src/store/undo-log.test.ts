@@ -1,5 +1,5 @@
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { UndoLog } from "./undo-log.ts";
 
@@ -8,8 +8,8 @@ const step = fc.oneof(
   fc.record({ first: fc.nat(20), keys: fc.integer({ min: 1, max: 20 }), writes: fc.constantFrom(1, 30, 700) }),
 );
 
-it("an undo log restores the values of each savepoint, and stays short when the same keys are written again", () => {
-  fc.assert(
+it("an undo log restores the values of each savepoint, and stays short when the same keys are written again", async () => {
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: "max" }), (steps) => {
       const values = new Map<number, number>();
       const log = new UndoLog<number, number | undefined>(() => true);

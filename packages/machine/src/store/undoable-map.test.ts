@@ -1,12 +1,12 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { Batch } from "./batch.ts";
 import { MemoryStore } from "./memory-store.ts";
 import { UndoableMap } from "./undoable-map.ts";
 
-it("has the entries of a Map after any sets and deletions", () => {
+it("has the entries of a Map after any sets and deletions", async () => {
   const step = fc.record({ isSet: fc.boolean(), from: fc.nat(3000), count: fc.nat(2000) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
       const map = new UndoableMap<number, number>();
       const model = new Map<number, number>();

@@ -1,6 +1,6 @@
 // Runs `Resubmissions` against a model of the log, with random postponements, expiries, full queues, failures and stops.
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { RESUME } from "../accounts/postponed.ts";
 import { byteString } from "../base/byte-string.ts";
@@ -208,7 +208,7 @@ class Model {
   }
 }
 
-it("each command is answered once, applied in the order of its origin, and refused only for a true reason", () => {
+it("each command is answered once, applied in the order of its origin, and refused only for a true reason", async () => {
   const steps = fc.array(STEP, { maxLength: 60, size: "max" });
   const settings = fc.tuple(
     fc.constantFrom(2, 100),
@@ -216,7 +216,7 @@ it("each command is answered once, applied in the order of its origin, and refus
     fc.constantFrom(1, 2, 100),
     fc.constantFrom(1, 2, 3),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(steps, settings, (all, chosen) => {
       const model = new Model(...chosen);
       for (const step of all) {

@@ -1,7 +1,7 @@
 import { byteString, bytesOf, EXPIRED, NULL, POSTPONED } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
 import { Driver, encoded } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { Resubmissions } from "./resubmissions.ts";
 import type { Outcome, Submission } from "./submission.ts";
@@ -67,14 +67,14 @@ function useFakeTimers(): void {
   onTestFinished(() => void vi.useRealTimers());
 }
 
-it("postponed commands, and those that find the queue full, are applied once, in the order of their origin", () => {
+it("postponed commands, and those that find the queue full, are applied once, in the order of their origin", async () => {
   useFakeTimers();
   const step = fc.oneof(
     fc.tuple(fc.nat(2), fc.boolean()),
     fc.tuple(fc.nat(2), fc.boolean()),
     fc.integer({ min: 0, max: 5 }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: "max" }), fc.constantFrom(3, 100), (steps, room) => {
       const { commit, log, outcomes, resubmissions, submit } = replicaWith(room);
       for (const each of steps) {
@@ -92,13 +92,13 @@ it("postponed commands, and those that find the queue full, are applied once, in
   );
 });
 
-it("commands that expire during a pause are applied at most once, and never after a later command of their origin", () => {
+it("commands that expire during a pause are applied at most once, and never after a later command of their origin", async () => {
   useFakeTimers();
   const step = fc.oneof(
     fc.tuple(fc.nat(2), fc.boolean()),
     fc.record({ count: fc.integer({ min: 1, max: 5 }), lateCount: fc.nat(5) }),
   );
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(step, { maxLength: 40, size: "max" }), fc.constantFrom(3, 100), (steps, room) => {
       const { commit, log, outcomes, resubmissions, submit } = replicaWith(room);
       for (const each of steps) {

@@ -1,6 +1,6 @@
 // Random panels, ballots and deadlines against a reference that keeps every ballot and counts all of them again each time.
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import type { Reply } from "../../src/base/reply.ts";
 import { VoteDriver } from "./fixtures.ts";
@@ -139,7 +139,7 @@ function openWords(id: number, { rule, tolerated, threshold, durationMs, keepMs,
   );
 }
 
-it("votes reply, end and run their commands as the reference does, and leave no record", () => {
+it("votes reply, end and run their commands as the reference does, and leave no record", async () => {
   const endings = new Set<string>();
   const property = fc.property(panel, fc.array(step, { minLength: 30, maxLength: 80 }), (weights, steps) => {
     const driver = new VoteDriver();
@@ -176,7 +176,7 @@ it("votes reply, end and run their commands as the reference does, and leave no 
     expect(driver.entries().filter(([key]) => key.includes("votes."))).toEqual([]);
     expect([driver.recordsOf("votes").filter((key) => key[0] !== "c"), driver.miscounted()]).toEqual([[], []]);
   });
-  fc.assert(property, { numRuns: scaled({ small: 60, all: 120, long: 20_000 }) });
+  await fc.assert(property, { numRuns: scaled({ small: 60, all: 120, long: 20_000 }) });
   // Three rules and six states, but a median is never rejected.
   expect(endings.size).toBe(17);
 });

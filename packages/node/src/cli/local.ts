@@ -149,12 +149,6 @@ interface ClusterText extends RunningCluster {
   readonly proxyUrl: string;
 }
 
-/**
- * The first major version of Node.js in which a newly started replica reaches its full speed noticeably sooner, because the JIT
- * compiler optimizes earlier. With older versions, `quorate local` prints a hint.
- */
-const FASTER_NODE = 24;
-
 function printCluster(files: LocalClusterFiles, text: ClusterText): string {
   const { directory, genesis, isExisting } = files;
   const { command, fault, isTemporary, members, pids, proxyUrl, window } = text;
@@ -222,9 +216,6 @@ function printCluster(files: LocalClusterFiles, text: ClusterText): string {
     ]),
     "",
     `  Data and logs: ${directory} (${isTemporary ? "deleted at the end; keep a cluster with --dir" : "kept"})`,
-    ...(Number.parseInt(process.versions.node, 10) < FASTER_NODE
-      ? [`  This is Node.js ${process.versions.node}. With Node.js ${FASTER_NODE}, replicas start and warm up faster.`]
-      : []),
     "  Press Ctrl-C to stop all replicas.",
     "",
     "",

@@ -2,7 +2,7 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { isLoopback, parseAddress, printAddress } from "@quorate/server";
 import { temporaryDirectory } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { SERVERS } from "../services/services.ts";
 import { type LoadedConfig, loadConfig } from "./load-config.ts";
@@ -257,13 +257,13 @@ describe("a server on another address than loopback", () => {
 });
 
 describe("an address", () => {
-  it("survives printing and parsing", () => {
+  it("survives printing and parsing", async () => {
     const host = fc.oneof(
       fc.domain(),
       fc.ipV4(),
       fc.ipV6().filter((ip) => !ip.includes("%")),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(host, fc.integer({ min: 0, max: 65_535 }), (host, port) => {
         expect(parseAddress(printAddress({ host, port }))).toEqual({ host, port });
       }),

@@ -20,7 +20,7 @@ import { createNodeCrypto, makeKeyPair } from "@quorate/replica";
 import { tokenHash, tryCall } from "@quorate/server";
 import { atEnd } from "@quorate/test-kit";
 import { type ClusterOptions, startCluster } from "@quorate/test-kit/cluster";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { bundleReceipts } from "../../../client/test/browser/bundle.ts";
 import { newGenesis, printGenesis } from "../../src/config/genesis-file.ts";
@@ -64,11 +64,11 @@ describe("a receipt", () => {
     const bytes = Buffer.from(receipt, "base64");
     const refuses = async (altered: Buffer, each = verifier): Promise<void> =>
       expect(await each.verify(altered.toString("base64")).catch((error) => error.code)).toBe(UNPROVEN.code);
-    const masks = fc.sample(fc.integer({ min: 1, max: 255 }), bytes.length);
+    const masks = await fc.sample(fc.integer({ min: 1, max: 255 }), { numRuns: bytes.length });
     for (const [at, mask] of masks.entries()) await refuses(Buffer.from(bytes.with(at, bytes[at]! ^ mask)));
     const splices = fc.tuple(fc.nat(bytes.length), fc.nat(70), fc.uint8Array({ maxLength: 3 }));
     await fc.assert(
-      fc.asyncProperty(splices, async ([at, removed, added]) => {
+      fc.property(splices, async ([at, removed, added]) => {
         const altered = Buffer.concat([bytes.subarray(0, at), added, bytes.subarray(at + removed)]);
         if (!altered.equals(bytes)) await refuses(altered, await createVerifier(genesis));
       }),

@@ -217,7 +217,7 @@ int unlink(const char *path) {
   return leave(enter("remove", path, EIO) ? -1 : REAL(unlink)(path));
 }
 
-/** Node.js 24 removes files with this function, whose own call of `unlink` stays inside the C library. */
+/** Node.js removes files with this function, whose own call of `unlink` stays inside the C library. */
 int remove(const char *path) {
   if (!is_below_root(path)) return REAL(remove)(path);
   return leave(enter("remove", path, EIO) ? -1 : REAL(remove)(path));

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { BEHIND_MS, CAUGHT_UP_MS, encodeLagReport, Lag, type LagReport, WAITING_MAX } from "./lag.ts";
 
@@ -60,8 +60,8 @@ const situations = fc.record({
   ),
 });
 
-it("a member is behind soon after it really is, and only until it has caught up", () => {
-  fc.assert(
+it("a member is behind soon after it really is, and only until it has caught up", async () => {
+  await fc.assert(
     fc.property(situations, ({ commitMs, origin, periods }) => {
       const slow = createMember([1]);
       const quick = createMember([1]);
@@ -188,9 +188,9 @@ it("a member keeps a bounded number of reports, with the oldest and the newest",
   expect([1000, BEHIND_MS, 1000 + BEHIND_MS].map(isBehindAt)).toEqual([false, false, true]);
 });
 
-it("no frame of a Byzantine member throws, or makes a member behind", () => {
+it("no frame of a Byzantine member throws, or makes a member behind", async () => {
   const frames = fc.array(fc.oneof(fc.uint8Array(), fc.uint8Array({ minLength: 26, maxLength: 26 })));
-  fc.assert(
+  await fc.assert(
     fc.property(frames, (all) => {
       const { isBehindAt, lag, receive } = createMember([1, 1, 1], 1);
       receive(2, 0);

@@ -1,5 +1,5 @@
 import type { Read } from "@quorate/engine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { Confirmation } from "./confirmation.ts";
 
@@ -29,8 +29,8 @@ it("a replica does not serve after a barrier that has waited for its catch-up, b
   expect([confirmation.isServing, reads]).toEqual([true, []]);
 });
 
-it("a replica does not serve during a dozen barriers above a second, in whichever order they come", () => {
-  fc.assert(
+it("a replica does not serve during a dozen barriers above a second, in whichever order they come", async () => {
+  await fc.assert(
     fc.property(fc.array(fc.integer({ min: 1_000, max: 60_000 }), { maxLength: 12 }), (durations) => {
       const { confirmation, pass } = begin();
       for (const tookMs of durations) {

@@ -1,6 +1,6 @@
 import { chooseWindow, delaysBetween, REGIONS, type RegionName, thresholds } from "@quorate/core";
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { statusReport } from "../../test/status-report.ts";
 import { explainReport } from "./explain.ts";
@@ -43,9 +43,9 @@ it("a member that is far from all others advises neither to close their window n
 const anyRegions = fc.array(fc.constantFrom(...REGIONS), { minLength: 3, maxLength: 5 });
 const runs = { numRuns: scaled({ small: 5, all: 40, long: 2000 }) };
 
-it("explain never advises a window that the cluster has left on its advice, although the round trips vary", () => {
+it("explain never advises a window that the cluster has left on its advice, although the round trips vary", async () => {
   const anyAsked = fc.array(fc.tuple(fc.nat(), fc.double({ min: 0.97, max: 1.03, noNaN: true })), { minLength: 10 });
-  fc.assert(
+  await fc.assert(
     fc.property(anyRegions, fc.constantFrom(1, 2, 16, 32), anyAsked, (regions, first, asked) => {
       const windows: number[] = [first];
       for (const [member, noise] of asked) {
@@ -59,8 +59,8 @@ it("explain never advises a window that the cluster has left on its advice, alth
   );
 });
 
-it("no member advises to open a window that is clearly slower, or to close one that init would open", () => {
-  fc.assert(
+it("no member advises to open a window that is clearly slower, or to close one that init would open", async () => {
+  await fc.assert(
     fc.property(anyRegions, (regions) => {
       const stakes = regions.map(() => 1);
       const fault = { crash: (regions.length - 1) >> 1, byzantine: 0 };

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import type { Diagnostic, MemberReport, StatusReport, Wait } from "@quorate/client/api";
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { statusReport as status } from "../../test/status-report.ts";
 import { RECOVERED } from "../transport/facts.ts";
@@ -76,8 +76,8 @@ describe("explainReport for any status", () => {
     expect(diagnostics.find(({ kind }) => kind === "applying-behind")?.todo).toMatch(/^wait, if \w+ was down/);
   });
 
-  it("reports for ten minutes that a client was closed because of an overload", () => {
-    const [input] = fc.sample(anyInput, 1);
+  it("reports for ten minutes that a client was closed because of an overload", async () => {
+    const [input] = await fc.sample(anyInput, { numRuns: 1 });
     const after = (agoMs: number) =>
       explainReport({
         ...input!,
@@ -87,8 +87,8 @@ describe("explainReport for any status", () => {
     expect(after(601_000)).toBeUndefined();
   });
 
-  it("has a critical diagnostic if the replica is not ready", () => {
-    fc.assert(
+  it("has a critical diagnostic if the replica is not ready", async () => {
+    await fc.assert(
       fc.property(anyInput, (input) => {
         const { healthy, diagnostics, summary } = explainReport(input);
         if (input.status.ready) return;
@@ -100,8 +100,8 @@ describe("explainReport for any status", () => {
     );
   });
 
-  it("names every member without a link, and how long it has been silent", () => {
-    fc.assert(
+  it("names every member without a link, and how long it has been silent", async () => {
+    await fc.assert(
       fc.property(anyInput, (input) => {
         const { diagnostics } = explainReport(input);
         for (const { name, self, up } of input.status.members) {
@@ -115,8 +115,8 @@ describe("explainReport for any status", () => {
     );
   });
 
-  it("sorts diagnostics by severity, and writes complete sentences", () => {
-    fc.assert(
+  it("sorts diagnostics by severity, and writes complete sentences", async () => {
+    await fc.assert(
       fc.property(anyInput, (input) => {
         const { diagnostics, summary, healthy } = explainReport(input);
         const order: readonly Diagnostic["severity"][] = ["critical", "warning", "note"];

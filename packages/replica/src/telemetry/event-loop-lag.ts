@@ -1,6 +1,6 @@
 // The delay of the event loop. One sampler serves the whole process. It wakes 20 times per second, which costs less than 0.1 % of a
 // core, and measures every longer delay.
-import { type IntervalHistogram, monitorEventLoopDelay } from "node:perf_hooks";
+import { type ELDHistogram, monitorEventLoopDelay } from "node:perf_hooks";
 
 export interface EventLoopLag {
   readonly p50Ms: number;
@@ -16,7 +16,7 @@ const RESOLUTION_MS = 50;
  */
 const PERIOD_MS = 5_000;
 
-let sampler: { readonly histogram: IntervalHistogram; since: number; last: EventLoopLag } | undefined;
+let sampler: { readonly histogram: ELDHistogram; since: number; last: EventLoopLag } | undefined;
 
 /**
  * Returns the delays of the event loop in the last 5 to 10 seconds. If the last call was longer ago, returns the delays since

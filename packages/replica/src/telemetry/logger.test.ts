@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { createLogger, type LogLevel, presentable } from "./logger.ts";
 
@@ -30,7 +30,7 @@ describe("createLogger", () => {
     expect(lines.map((line) => JSON.parse(line).msg)).toEqual(["written"]);
   });
 
-  it("hides the values of fields with secret names at any depth", () => {
+  it("hides the values of fields with secret names at any depth", async () => {
     const names = [
       "password",
       "userPassword",
@@ -43,7 +43,7 @@ describe("createLogger", () => {
       "pem",
       "cookie",
     ];
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...names), fc.array(fc.constantFrom("a", "b"), { maxLength: 7 }), (name, path) => {
         const facts = path.reduceRight<object>((inner, step) => ({ [step]: inner, list: [inner] }), {
           [name]: "hunter2",
@@ -56,8 +56,8 @@ describe("createLogger", () => {
     );
   });
 
-  it("limits the size of a line for any facts, including cycles", () => {
-    fc.assert(
+  it("limits the size of a line for any facts, including cycles", async () => {
+    await fc.assert(
       fc.property(
         fc.object({
           maxDepth: 8,

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { fromHex, toHex } from "@quorate/core";
 import { cryptographicDigester } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { makeKeyPair } from "../../src/crypto/keys.ts";
 import { createNodeCrypto, keyStream } from "../../src/crypto/node-crypto.ts";
@@ -19,8 +19,8 @@ describe("createNodeCrypto", () => {
     expect(toHex(cryptoOf(0).hash(text("")))).toBe("e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855");
   });
 
-  it("hashes only the bytes of a view, not those of its buffer", () => {
-    fc.assert(
+  it("hashes only the bytes of a view, not those of its buffer", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 300 }), fc.nat(20), (bytes, offset) => {
         const around = new Uint8Array(bytes.length + 40).fill(7);
         around.set(bytes, offset);
@@ -48,8 +48,8 @@ describe("createNodeCrypto", () => {
     expect(createNodeCrypto({ publicKeys: [publicKey] }).verify(0, Uint8Array.of(0x73), signature)).toBe(false);
   });
 
-  it("verifies a signature only for its author and its unchanged bytes", () => {
-    fc.assert(
+  it("verifies a signature only for its author and its unchanged bytes", async () => {
+    await fc.assert(
       fc.property(fc.nat(2), fc.uint8Array({ maxLength: 80 }), fc.nat(511), (author, bytes, bit) => {
         const signature = cryptoOf(author).sign(bytes);
         const crypto = createNodeCrypto({ publicKeys });

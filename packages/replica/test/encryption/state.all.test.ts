@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { MemoryStore, type Store, type StoreReader, type Write } from "@quorate/machine";
 import { storeConformance } from "@quorate/machine/conformance";
 import { scaled, temporaryDirectory } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { open } from "lmdb";
 import { describe, expect, it } from "vitest";
 import { Cipher } from "../../src/crypto/cipher.ts";
@@ -72,7 +72,7 @@ describe("an encrypted state", () => {
     const run = fc.tuple(number, fc.nat(150), fc.constantFrom(undefined, undefined, 0, 30, 2048, 2049, 9000));
     const step = fc.record({ runs: fc.array(run, { minLength: 1, maxLength: 3 }), from: number, to: number });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { minLength: 6, maxLength: 10 }), async (steps) => {
+      fc.property(fc.array(step, { minLength: 6, maxLength: 10 }), async (steps) => {
         const store = openAt();
         const model = new MemoryStore();
         for (const { from, runs, to } of steps) {

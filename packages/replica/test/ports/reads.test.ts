@@ -1,7 +1,7 @@
 import type { Read } from "@quorate/engine";
 import { byteString, bytesOf, OK } from "@quorate/machine";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { Reads, type ReadsOptions } from "../../src/ports/reads.ts";
 
@@ -48,10 +48,10 @@ it("the later reads of a connection wait for one that has found a deadline", () 
   expect(answered).toEqual(["c", "a", "b"]);
 });
 
-it("the reads of a connection run in their order and after their own barriers, however the barriers end", () => {
+it("the reads of a connection run in their order and after their own barriers, however the barriers end", async () => {
   const sent = fc.record({ connection: fc.nat(2), fails: fc.nat(9).map((n) => n === 0), isSlow: fc.boolean() });
-  fc.assert(
-    fc.property(fc.array(sent, { maxLength: 20 }), fc.infiniteStream(fc.nat()), (all, choices) => {
+  await fc.assert(
+    fc.property(fc.array(sent, { maxLength: 20 }), fc.iterator(fc.nat(), { minLength: Infinity }), (all, choices) => {
       const queue: Read[] = [];
       const passed = new Set<Read>();
       const answered: number[][] = [[], [], []];
@@ -69,7 +69,7 @@ it("the reads of a connection run in their order and after their own barriers, h
       }
       const barriers = [...queue];
       while (queue.length > 0) {
-        const [read] = queue.splice(choices.next().value % queue.length, 1);
+        const [read] = queue.splice(choices.next().value! % queue.length, 1);
         if (all[barriers.indexOf(read!)]?.fails) read!.fail();
         else {
           passed.add(read!);

@@ -89,7 +89,7 @@ it("the TLS transport sends some bulk frames even if blocks always wait", async 
   const bulk = new Uint8Array(1_000).fill(2);
   transport.send(0, "bulk", bulk);
   const received: Buffer[] = [];
-  bulkSocket.on("data", (chunk) => received.push(chunk));
+  bulkSocket.on("data", (chunk: Buffer) => received.push(chunk));
   bulkSocket.resume();
   for (let waited = 0; !Buffer.concat(received).includes(framed(bulk)); waited++) {
     expect(waited).toBeLessThan(1_000);

@@ -1,5 +1,5 @@
 import { FORMAT_VERSION, FRAME_BYTES_MAX } from "@quorate/core";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { REFUSALS } from "../../src/transport/facts.ts";
 import { FrameReader, Oversize } from "../../src/transport/frame-reader.ts";
@@ -25,8 +25,8 @@ function cut(bytes: Uint8Array, at: readonly number[]): Uint8Array[] {
 }
 
 describe("FrameReader", () => {
-  it("returns the same frames for every split of the stream", () => {
-    fc.assert(
+  it("returns the same frames for every split of the stream", async () => {
+    await fc.assert(
       fc.property(
         fc.array(fc.uint8Array({ maxLength: 300 }), { maxLength: 8 }),
         fc.array(fc.nat(), { maxLength: 12 }),
@@ -51,8 +51,8 @@ describe("FrameReader", () => {
     expect([reader.next(), reader.next(), reader.next()]).toEqual([frames[1], frames[2], undefined]);
   });
 
-  it("refuses a length above the limit before the frame arrives", () => {
-    fc.assert(
+  it("refuses a length above the limit before the frame arrives", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: FRAME_BYTES_MAX + 1, max: 2 ** 32 - 1 }), (length) => {
         const head = Buffer.alloc(4);
         head.writeUInt32BE(length);
@@ -75,8 +75,8 @@ describe("the hello", () => {
     attempt: fc.nat(),
   });
 
-  it("survives encoding within its size limit", () => {
-    fc.assert(
+  it("survives encoding within its size limit", async () => {
+    await fc.assert(
       fc.property(hellos, (hello) => {
         const bytes = encodeHello(hello, clusterInfo);
         expect(bytes.length).toBeLessThanOrEqual(HELLO_BYTES_MAX);
@@ -85,8 +85,8 @@ describe("the hello", () => {
     );
   });
 
-  it("is refused for another cluster, genesis or version", () => {
-    fc.assert(
+  it("is refused for another cluster, genesis or version", async () => {
+    await fc.assert(
       fc.property(hellos, fc.nat(255), (hello, bit) => {
         const genesisHash = clusterInfo.genesisHash.slice();
         genesisHash[bit >> 3]! ^= 1 << (bit & 7);
@@ -119,9 +119,9 @@ describe("the hello", () => {
     for (const refused of REFUSALS) expect(decodeAnswer(encodeRefusal(refused), clusterInfo)).toEqual({ refused });
   });
 
-  it("never throws for random bytes", () => {
+  it("never throws for random bytes", async () => {
     const start = encodeRefusal("tls").subarray(0, 13);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 200 }), fc.boolean(), (bytes, begun) => {
         decodeAnswer(begun ? Uint8Array.of(...start, ...bytes) : bytes, clusterInfo);
       }),

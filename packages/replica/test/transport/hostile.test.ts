@@ -216,7 +216,7 @@ describe("a connection without TLS", () => {
     const relay = createServer((near) => {
       near.on("error", () => {});
       void rawTcp(victim.port).then((far) => {
-        near.on("data", (chunk) => recorded.push(chunk)).pipe(far);
+        near.on("data", (chunk: Buffer) => recorded.push(chunk)).pipe(far);
         far.pipe(near);
       });
     });

@@ -2,7 +2,7 @@
 import { CommandError, type TableEntry } from "@quorate/machine";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { createSoloReplica, type SoloReplica } from "@quorate/test-kit/solo-replica";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { afterEach, describe, expect, it } from "vitest";
 import type { Access, AccessOptions } from "../../src/access/access.ts";
 import { costOf } from "../../src/access/secrets.ts";
@@ -183,7 +183,7 @@ describe("signIn", () => {
       isOn: fc.boolean(),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(user, { maxLength: 4 }), async (users) => {
+      fc.property(fc.array(user, { maxLength: 4 }), async (users) => {
         const fixture = await start();
         await ok(fixture, `USER.SET root TOKEN ${TOKEN} +@all`);
         for (const [at, { hashes, isOn }] of users.entries()) {

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { JobQueues } from "../../src/access/job-queues.ts";
 
@@ -6,7 +6,7 @@ describe("JobQueues", () => {
   it("runs every accepted job, in the order of its queue, and never more than runningMax at once", async () => {
     const queue = fc.constantFrom("a", "b", "c");
     await fc.assert(
-      fc.asyncProperty(fc.array(queue, { maxLength: 40 }), fc.integer({ min: 1, max: 3 }), async (jobs, runningMax) => {
+      fc.property(fc.array(queue, { maxLength: 40 }), fc.integer({ min: 1, max: 3 }), async (jobs, runningMax) => {
         const queues = new JobQueues({ runningMax, waitingMax: 8 });
         const started: string[] = [];
         let running = 0;

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { Value } from "../history/event.ts";
 import { pairOperations } from "../history/operation.ts";
@@ -75,9 +75,9 @@ describe("checkExpiry", () => {
     expect(faultOf([write(1, 100, 0, 10), read(1, 611, 612)], wrong)).toBe("late");
   });
 
-  it("accepts every history of a correct key", () => {
+  it("accepts every history of a correct key", async () => {
     const went = fc.record({ ttlMs: fc.option(fc.integer({ min: 1, max: 40 }), { nil: undefined }), takes: fc.nat(9) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(went, { maxLength: 40 }), (all) => {
         let held: { readonly value: number; readonly until: number } | undefined;
         const done = all.map(({ takes, ttlMs }, place): Action => {

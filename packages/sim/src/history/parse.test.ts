@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { printHistory, type Value } from "./event.ts";
 import { HistoryFormatError, parseHistory } from "./parse.ts";
@@ -12,14 +12,14 @@ const invoke = { process: 0, type: "invoke", f: "write", key: "x", value: 7 };
 const ok = { ...invoke, type: "ok" };
 
 describe("a recorded history", () => {
-  it("is the same after printing and parsing", () => {
+  it("is the same after printing and parsing", async () => {
     const action = fc.tuple(
       fc.nat(2),
       fc.constantFrom("read", "write", "cas", "append", "txn"),
       fc.constantFrom("ok", "fail", "info"),
       fc.jsonValue({ maxDepth: 2 }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(action), (actions) => {
         const recorder = new HistoryRecorder();
         actions.forEach(([process, f, type, json], time) => {
@@ -247,13 +247,13 @@ describe("parseHistory refuses, with file and line,", () => {
     expect(error.message.startsWith(`some.jsonl:${line}: `)).toBe(true);
   });
 
-  it("random input, always with a HistoryFormatError", () => {
+  it("random input, always with a HistoryFormatError", async () => {
     const noise = fc.oneof(
       fc.string(),
       fc.json(),
       fc.array(fc.json()).map((rows) => rows.join("\n")),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(noise, (text) => {
         try {
           parseHistory(text);

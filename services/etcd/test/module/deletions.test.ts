@@ -2,7 +2,7 @@
 import { fastDigester, MemoryStore, restoreAsNew } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
 import { clusterOf } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { ALL_KEYS, rangeOf } from "../../src/module/key-range.ts";
 import { itemsIn, keyValueIn, numberIn, textIn } from "../../src/replies.ts";
@@ -44,9 +44,9 @@ const command = fc.oneof(
 const sorted = (events: readonly WatchEvent[]): string[] =>
   events.map(({ after, before }) => JSON.stringify([after, before])).sort();
 
-it("during large deletions and revocations, reads, leases, histories and watches equal a model", () => {
+it("during large deletions and revocations, reads, leases, histories and watches equal a model", async () => {
   const ranges = [ALL_KEYS, rangeOf("k00290"), rangeOf("k00001"), rangeOf("k0027", "k0028"), rangeOf("z")];
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(command, { minLength: 6, maxLength: 12 }), (steps) => {
       const driver = new EtcdDriver({ config: SLOW });
       const model = new Model();

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { contains, isCovered, isEmpty, type KeyRange, prefixOf, rangeOf } from "../../src/module/key-range.ts";
 
@@ -17,8 +17,8 @@ const ranges = fc
   .filter((range) => !isEmpty(range));
 const keysOf = (range: KeyRange): string[] => KEYS.filter((key) => contains(range, key));
 
-it("each key of a range begins with the prefix of the range", () => {
-  fc.assert(
+it("each key of a range begins with the prefix of the range", async () => {
+  await fc.assert(
     fc.property(ranges, (range) => keysOf(range).every((key) => key.startsWith(prefixOf(range)))),
     { numRuns: 2000 },
   );
@@ -34,8 +34,8 @@ it.each([
   expect(prefixOf(rangeOf(key, end))).toBe(prefix);
 });
 
-it("ranges cover a range exactly if each of its keys is in one of them", () => {
-  fc.assert(
+it("ranges cover a range exactly if each of its keys is in one of them", async () => {
+  await fc.assert(
     fc.property(ranges, fc.array(ranges, { maxLength: 6 }), (wanted, given) => {
       const sorted = given.toSorted((one, other) => (one.from < other.from ? -1 : 1));
       expect(isCovered(wanted, sorted)).toBe(keysOf(wanted).every((key) => given.some((each) => contains(each, key))));

@@ -1,6 +1,6 @@
 import { scaled } from "@quorate/test-kit";
 import { FEW_STEPS } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { Leases } from "../../src/module/leases.ts";
 import { Store } from "../../src/module/store.ts";
@@ -44,10 +44,10 @@ function outage(driver: EtcdDriver, ms: number): void {
   driver.commit([]);
 }
 
-it("an outage of any length takes at most a third of the time that a lease has left, and half a second", () => {
+it("an outage of any length takes at most a third of the time that a lease has left, and half a second", async () => {
   const beforeMs = fc.nat(9000);
   const outageMs = fc.oneof(fc.nat(12_000), fc.nat(1e9));
-  fc.assert(
+  await fc.assert(
     fc.property(beforeMs, outageMs, (before, ms) => {
       const driver = withLease();
       driver.passDeadlines(before);
@@ -139,13 +139,13 @@ it("a lease with more than 4 MiB of keys ends in one revision, within a low step
   ]);
 });
 
-it("the clock of leases runs on, and leases end, while other deadlines are far behind", () => {
+it("the clock of leases runs on, and leases end, while other deadlines are far behind", async () => {
   const loads = fc.record({
     commitMs: fc.integer({ min: 20, max: 100 }),
     leases: fc.integer({ min: 1, max: 6 }),
     keys: fc.nat(250),
   });
-  fc.assert(
+  await fc.assert(
     fc.property(loads, ({ commitMs, keys, leases }) => {
       const driver = new EtcdDriver({ config: { backgroundStepsPerCommit: 2500 } });
       driver.commit(Array.from({ length: 2000 }, (_, at) => ["SET", `${at}`, "v", "PX", "1900"]));

@@ -1,6 +1,6 @@
 // Random writes and compactions. Each revision that the store keeps must equal a replay of all events.
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { ALL_KEYS, rangeOf } from "../../src/module/key-range.ts";
 import { itemsIn, keyValueIn, numberIn } from "../../src/replies.ts";
@@ -33,9 +33,9 @@ function eventsFrom(driver: EtcdDriver, first: number): unknown[] {
   return events;
 }
 
-it("reads, events and histories equal a model at each kept revision, and a compaction leaves only the keys", () => {
+it("reads, events and histories equal a model at each kept revision, and a compaction leaves only the keys", async () => {
   const steps = fc.array(fc.tuple(command, fc.constantFrom(0, 0, 400, 1100)), { minLength: 20, maxLength: 60 });
-  fc.assert(
+  await fc.assert(
     fc.property(steps, (all) => {
       const driver = new EtcdDriver({ config: { backgroundStepsPerCommit: 50, backgroundStepsPerStep: 1 } });
       const model = new Model();
@@ -68,7 +68,7 @@ it("reads, events and histories equal a model at each kept revision, and a compa
   );
 });
 
-it("a key with many versions and deletions has each of them at its revision, within 1,000 steps", () => {
+it("a key with many versions and deletions has each of them at its revision, within 1,000 steps", async () => {
   const driver = new EtcdDriver({ config: { stepsPerQuery: 1000 } });
   const count = scaled({ small: 5000, all: 40_000, long: 1_000_000 });
   const isDeletion = (revision: number): boolean => revision % 7 === 0;
@@ -76,7 +76,7 @@ it("a key with many versions and deletions has each of them at its revision, wit
     isDeletion(revision) ? ["ETCD.DELETE", "a"] : ["ETCD.PUT", "a", `${revision}`];
   for (let first = 2; first < count; first += 1000)
     driver.commit(Array.from({ length: 1000 }, (_, at) => commandOf(first + at)));
-  const check = (min: number): void =>
+  const check = (min: number): Promise<void> =>
     fc.assert(
       fc.property(fc.integer({ min, max: count }), (revision) => {
         const values = driver.keys("a", "REVISION", revision).map(({ value }) => value);
@@ -84,10 +84,10 @@ it("a key with many versions and deletions has each of them at its revision, wit
       }),
       { examples: [[min], [4096], [4097]], numRuns: 200 },
     );
-  check(2);
+  await check(2);
   driver.must("", "ETCD.COMPACT 3000");
   driver.passDeadlines(5000);
-  check(3000);
+  await check(3000);
 });
 
 it("puts add their history behind all earlier records of its two kinds", () => {

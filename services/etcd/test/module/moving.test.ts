@@ -1,7 +1,7 @@
 // Keys that come from a backup, or from another etcd.
 import { fastDigester, MemoryStore, restoreAsNew } from "@quorate/machine";
 import { clusterOf } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { EtcdDriver } from "./driver.ts";
 
@@ -26,9 +26,9 @@ it("a restore raises the revision before any write, compacts the old ones, and i
 
 const NOON = Date.UTC(2027, 0, 1, 12);
 
-it("no revision repeats after restores of any backups, if a cluster writes at most 100 revisions in a millisecond", () => {
+it("no revision repeats after restores of any backups, if a cluster writes at most 100 revisions in a millisecond", async () => {
   const restore = fc.record({ from: fc.nat(), afterMs: fc.integer({ min: 1, max: 1e9 }), writes: fc.nat(3) });
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(restore, { maxLength: 6 }), (restores) => {
       const first = new EtcdDriver({ cluster: clusterOf(1) });
       first.must("", "PING");

@@ -1,6 +1,6 @@
 // After a failover, clients resume their watches from the revisions of their last events. For quiet keys, those are old.
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { type KeyRange, rangeOf } from "../../src/module/key-range.ts";
 import type { WatchEvent } from "../../src/watch/watches.ts";
@@ -51,7 +51,7 @@ it(`${WATCHES} resumed watches of many keys share their passes over ${EVENTS} ev
   expect(new Set(events.map(({ length }) => length))).toEqual(new Set([1]));
 });
 
-it("watches that begin at any revisions, at any moments of the scans, get each event once", () => {
+it("watches that begin at any revisions, at any moments of the scans, get each event once", async () => {
   const driver = new EtcdDriver();
   const model = new Model();
   for (let round = 0; round < 40; round++) {
@@ -62,7 +62,7 @@ it("watches that begin at any revisions, at any moments of the scans, get each e
   }
   const ranges = [rangeOf("a00003"), rangeOf("a", "b"), rangeOf("b0001", "b0002"), rangeOf("c", "\0"), rangeOf("d")];
   const watch = fc.tuple(fc.constantFrom(...ranges), fc.integer({ min: 1, max: model.revision + 1 }), fc.nat(1));
-  fc.assert(
+  await fc.assert(
     fc.property(fc.array(watch, { maxLength: 40, size: "max" }), (watches) => {
       const watcher = new Watcher(driver);
       const added = watches.map(([range, start, steps]): [KeyRange, number, WatchEvent[]] => {

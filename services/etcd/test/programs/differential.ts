@@ -5,7 +5,7 @@
 // a burst. The last ones use a large store. Watches and `RangeStream` always use gRPC.
 import { isDeepStrictEqual } from "node:util";
 import { SEED } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { EVERYTHING, type Json, postToGateway, TestClient } from "../client.ts";
 import { type Members, startEtcd, startQuorate } from "./clusters.ts";
 import type { Suite } from "./suite.ts";
@@ -335,7 +335,7 @@ class Comparison {
   async round(arbitrary: fc.Arbitrary<Json>, comparableEvents = (result: Json): Json => result): Promise<void> {
     const number = this.#rounds++;
     const sides = this.#sides;
-    const [{ compaction, requests, watches }] = fc.sample(arbitrary, { numRuns: 1, seed: 1_000_000 * SEED + number });
+    const [{ compaction, requests, watches }] = await fc.sample(arbitrary, { numRuns: 1, seed: 1_000_000 * SEED + number });
     if (number % RESTART_PERIOD === RESTART_PERIOD - 1) await this.#restart(number);
     this.#present = await this.#compare("the revision", (side) => side.begin(number));
     const creations: Json[] = withRevision([...watches, EVERYTHING], this.#present);

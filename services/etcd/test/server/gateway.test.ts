@@ -1,7 +1,7 @@
 import { request } from "node:http";
 import { json } from "node:stream/consumers";
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import type { Json } from "../client.ts";
 import { putsOf } from "../model.ts";
@@ -36,7 +36,7 @@ it("the gateway reads each 64-bit integer exactly, as a number and as a string",
   const key = "1234567890123456";
   const other = JSON.stringify('"\\ 12345678901234567890');
   await fc.assert(
-    fc.asyncProperty(ids, fc.boolean(), async (id, isQuoted) => {
+    fc.property(ids, fc.boolean(), async (id, isQuoted) => {
       const ID = isQuoted ? `"${id}"` : id;
       expect((await post(url, "lease/grant", `{"TTL": 60, "ID": ${ID}}`))[1].ID).toBe(String(id));
       await post(url, "kv/put", `{"other":${other},"key":"${key}","lease":${ID}}`);

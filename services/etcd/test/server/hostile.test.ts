@@ -4,7 +4,7 @@ import { type ClientHttp2Session, connect, constants } from "node:http2";
 import { connect as connectTcp, type Socket } from "node:net";
 import { text } from "node:stream/consumers";
 import { atEnd, scaled, usedBytes, waitUntil } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it, vi } from "vitest";
 import { FrameSplitter, frameHead } from "../../src/wire/frames.ts";
 import { METHODS } from "../../src/wire/schema.ts";
@@ -104,7 +104,7 @@ it("no bytes make a method fail with an internal error", async () => {
   // The others wait for events, or close the cluster.
   const methods = [...METHODS.keys()].filter((name) => !/Watch|Lock|Campaign|Observe|AuthEnable|Compact/.test(name));
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...methods), message, async (method, bytes) => {
+    fc.property(fc.constantFrom(...methods), message, async (method, bytes) => {
       expect(await statusOf(session, method, framed(Buffer.from(bytes)))).not.toMatch(/13|closed/);
     }),
     { numRuns: scaled({ small: 300, all: 3000, long: 100_000 }) },

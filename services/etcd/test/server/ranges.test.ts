@@ -5,7 +5,7 @@ import { setImmediate } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { atEnd, scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { itemsIn } from "../../src/replies.ts";
 import { frameHead } from "../../src/wire/frames.ts";
@@ -105,7 +105,7 @@ it("a sorted or filtered range in slices equals the same range in a transaction"
     max_create_revision: bound,
   });
   await fc.assert(
-    fc.asyncProperty(options, async (chosen) => {
+    fc.property(options, async (chosen) => {
       const request = { ...EVERYTHING, ...chosen };
       const { responses } = await client.call("Txn", { success: [{ request_range: request }] });
       const own = await client.call("Range", request);
@@ -132,7 +132,7 @@ it("a range of one key equals the range in slices that ends behind that key", as
     min_mod_revision: fc.constantFrom(0, 3, 5),
   });
   await fc.assert(
-    fc.asyncProperty(requests, async (request) => {
+    fc.property(requests, async (request) => {
       const inSlices = await client.attempt("Range", { ...request, range_end: `${request.key}\0` });
       expect(await client.attempt("Range", request)).toEqual(inSlices);
     }),

@@ -1,5 +1,5 @@
 import type { KeyChange } from "@quorate/machine";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { ChangesByPrefix } from "./changes-by-prefix.ts";
 
@@ -28,8 +28,8 @@ describe("the changes for a prefix", () => {
     { maxLength: 60, size: "max" },
   );
 
-  it("leave the same keys as all changes of the page in their order", () => {
-    fc.assert(
+  it("leave the same keys as all changes of the page in their order", async () => {
+    await fc.assert(
       fc.property(page, database, text, fc.array(text), (changes, own, prefix, keys) => {
         const fits = (key: string): boolean => key.startsWith(prefix);
         const before = keys.filter(fits);

@@ -2,7 +2,7 @@
 // requests up, and the cluster refuses and ends sessions. Each reply must agree with the writes that the cluster has applied.
 import { byteString, bytesOf } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { TRAIT } from "../server/links/proxy-protocol.ts";
 import type { Cluster } from "./cluster.ts";
@@ -198,7 +198,7 @@ function checkReplies({ cluster: { log }, replies }: Run): void {
   }
 }
 
-it("requests get true replies in order, and leave no session open, however links break", () => {
+it("requests get true replies in order, and leave no session open, however links break", async () => {
   const steps = fc.array(fc.tuple(fc.constantFrom(...Object.keys(ACTIONS)), fc.nat(11)), {
     minLength: 40,
     maxLength: 80,
@@ -231,5 +231,5 @@ it("requests get true replies in order, and leave no session open, however links
     }
     expect([run.replies.at(-1)!.text, cluster.sessions.size]).toEqual(["applied", openCount - 1]);
   });
-  fc.assert(property, { numRuns: scaled({ small: 300, all: 1000, long: 50_000 }) });
+  await fc.assert(property, { numRuns: scaled({ small: 300, all: 1000, long: 50_000 }) });
 });

@@ -2,7 +2,7 @@
 import { array, bulk, type Reply } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 
 type Words = readonly string[];
@@ -94,7 +94,7 @@ class Model {
 }
 
 describe("fields with an expiry", () => {
-  it("are invisible to all commands from their expiry on, although each commit removes only a few", () => {
+  it("are invisible to all commands from their expiry on, although each commit removes only a few", async () => {
     const step = fc.record({
       name: fc.constantFrom("HSET", "HSET", "HSETNX", "HINCRBY", "HDEL", "HPERSIST", "COPY", "", "", ""),
       key: fc.constantFrom("a", "b"),
@@ -127,7 +127,7 @@ describe("fields with an expiry", () => {
       expect(driver.entries().filter(([key]) => /^[knx]/.test(key))).toEqual([]);
       expect(flat(driver.run("SETTING.GET", "memory-limit"))[2]).toBe("0");
     });
-    fc.assert(property, { numRuns: scaled({ small: 6, all: 30, long: 200 }) });
+    await fc.assert(property, { numRuns: scaled({ small: 6, all: 30, long: 200 }) });
   });
 
   it("are removed by several commits, which delay no other deadline", () => {

@@ -4,7 +4,7 @@ import { MemoryStore, type Range, type Reply } from "@quorate/machine";
 import { isFullPage, SMALL_RECORD_BYTES } from "@quorate/machine/internals";
 import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 
 type Words = readonly string[];
@@ -199,8 +199,8 @@ describe("values around the size from which they get their own record", () => {
     words("EVAL", "redis.call('SET', KEYS[1], ARGV[1]) while true do end", "1", key, value),
   );
 
-  it("give the same replies and state after restarts, keep headers small, and leave no record behind", () => {
-    fc.assert(
+  it("give the same replies and state after restarts, keep headers small, and leave no record behind", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(command, { maxLength: 4 }), { minLength: 30, maxLength: 60 }), (commits) => {
         const config = { readBytesPerCommit: 20_000, stepsPerCommand: 5000 };
         const running = new Driver({ config });

@@ -1,6 +1,6 @@
 // Limits of bytes, when commands remove ranges whose elements are smaller or larger than the others.
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 
 const LIMIT = 400_000;
@@ -37,7 +37,7 @@ describe.each([
   });
 });
 
-it("a feed keeps the entries that fit, and no size is negative, after trims and changes of maxmemory", () => {
+it("a feed keeps the entries that fit, and no size is negative, after trims and changes of maxmemory", async () => {
   type Step = { count: number; bytes: number } | { trimmed: number } | { limit: number };
   const step: fc.Arbitrary<Step> = fc.oneof(
     fc.record({ count: fc.constant(5), bytes: fc.constant(100_000) }),
@@ -68,5 +68,5 @@ it("a feed keeps the entries that fit, and no size is negative, after trims and 
     }
     driver.machine.flush();
   });
-  fc.assert(property, { numRuns: 10, examples: [[found]] });
+  await fc.assert(property, { numRuns: 10, examples: [[found]] });
 });

@@ -2,7 +2,7 @@
 import { globOf, tenantPrefix } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { stepsOfSubscription } from "../../src/pubsub/report-quotas.ts";
 
@@ -29,7 +29,7 @@ const change = fc.record({
   count: fc.nat(3),
 });
 
-it("PUBLISH and PUBSUB count as a model does, and ended shares leave no record", () => {
+it("PUBLISH and PUBSUB count as a model does, and ended shares leave no record", async () => {
   const channels = fc.array(textOf("a", "a", "b", "\xff", LONG, "*"), { minLength: 20, maxLength: 20 });
   const property = fc.property(fc.array(change, { minLength: 20, maxLength: 60 }), channels, (changes, published) => {
     const driver = new Driver();
@@ -61,7 +61,7 @@ it("PUBLISH and PUBSUB count as a model does, and ended shares leave no record",
     }
     expect([driver.recordsOf("redis.subscribers"), driver.miscounted()]).toEqual([[], []]);
   });
-  fc.assert(property, { numRuns: scaled({ small: 10, all: 40, long: 2000 }) });
+  await fc.assert(property, { numRuns: scaled({ small: 10, all: 40, long: 2000 }) });
 });
 
 it("a share refuses a late report, a report after a missing one, and any report after its end", () => {

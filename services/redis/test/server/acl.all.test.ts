@@ -3,7 +3,7 @@ import { tenantPrefix } from "@quorate/machine";
 import { tokenHash } from "@quorate/server";
 import { RespClient, SEED, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { SERVER_CATEGORIES } from "../../src/module/rule-facts.ts";
 import { SERVER_COMMANDS } from "../../src/server/router.ts";
@@ -95,8 +95,8 @@ describe.skipIf(!hasReference())("ACL DRYRUN compared with Redis 7.4", () => {
       ...categories.map((category) => ["~*", "&*", `+@${category}`]),
       ...["%R~*", "%W~*", "resetkeys"].map((keys) => ["+@all", keys]),
       ...[..."abcdefghijklmnopqrstuvwxyz"].map((letter) => ["+@all", `%R~${letter}*`, `%W~[^${letter}]*`]),
-      ...fc
-        .sample(users, { numRuns: 20, seed: SEED })
+      ...(await fc
+        .sample(users, { numRuns: 20, seed: SEED }))
         .map(([all, first, others]) => [all, ...first, ...others.map((each) => `(${each.join(" ")})`)]),
     ];
     const found: string[] = [];

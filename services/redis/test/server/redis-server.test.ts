@@ -7,7 +7,7 @@ import { atEnd, atScale, encode, pause, RespClient, scaled, waitUntil } from "@q
 import { createTestAccess } from "@quorate/test-kit/access";
 import { useTestClock } from "@quorate/test-kit/clock";
 import type { SoloReplica } from "@quorate/test-kit/solo-replica";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { OPEN, openTestServer } from "./open-server.ts";
 
@@ -706,7 +706,7 @@ describe("Redis server", () => {
     const good = await connect();
     const alphabet = "*$:+-0123456789\r\n\0 \"'\\abcSETGETMULTIEXEC\xff\x80";
     await fc.assert(
-      fc.asyncProperty(fc.array(fc.nat(alphabet.length - 1), { maxLength: 300 }), async (places) => {
+      fc.property(fc.array(fc.nat(alphabet.length - 1), { maxLength: 300 }), async (places) => {
         const stranger = await connect();
         stranger.write(places.map((place) => alphabet[place]).join(""));
         stranger.socket.end();

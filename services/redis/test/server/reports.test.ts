@@ -3,7 +3,7 @@ import { totalmem } from "node:os";
 import { atEnd, RespClient, scaled, type Wire } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { startCluster } from "@quorate/test-kit/cluster";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { hasReference, RedisServer } from "../module/compare/redis-server.ts";
 import { openTestServer } from "./open-server.ts";
@@ -104,7 +104,7 @@ describe.each([
       }
     };
     const lines = fc.array(fc.constantFrom(...commands), { minLength: 1, maxLength: 6 });
-    await fc.assert(fc.asyncProperty(lines, check), { numRuns: scaled({ small: 300, all: 1000 }), endOnFailure: true });
+    await fc.assert(fc.property(lines, check), { numRuns: scaled({ small: 300, all: 1000 }), endOnFailure: true });
   });
 });
 

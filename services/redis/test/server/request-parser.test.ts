@@ -1,5 +1,5 @@
 import { encode, scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { DEFAULT_REQUEST_LIMITS, type RequestLimits, RequestParser } from "../../src/server/request-parser.ts";
 
@@ -40,8 +40,8 @@ describe("RequestParser", () => {
     expect(parser.next()!.map(({ buffer }) => text(new Uint8Array(buffer)))).toEqual(["GETk", "GETk"]);
   });
 
-  it("returns the same requests however the bytes are split", () => {
-    fc.assert(
+  it("returns the same requests however the bytes are split", async () => {
+    await fc.assert(
       fc.property(fc.array(request, { maxLength: 5 }), fc.array(fc.nat(), { maxLength: 12 }), (requests, places) => {
         const found = parse(cut(requests.map(encode).join(""), places));
         expect(found.error).toBeUndefined();
@@ -51,8 +51,8 @@ describe("RequestParser", () => {
     );
   });
 
-  it("parses lines and arrays in any order", () => {
-    fc.assert(
+  it("parses lines and arrays in any order", async () => {
+    await fc.assert(
       fc.property(
         fc.array(
           fc.oneof(
@@ -72,7 +72,7 @@ describe("RequestParser", () => {
     );
   });
 
-  it("returns the same error for invalid bytes however they are split", () => {
+  it("returns the same error for invalid bytes however they are split", async () => {
     const hostile = fc.oneof(
       bytes(60),
       fc
@@ -82,7 +82,7 @@ describe("RequestParser", () => {
         .map((parts) => parts.join("")),
       fc.tuple(request, bytes(20)).map(([words, tail]) => encode(words).slice(0, -3) + tail),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(hostile, fc.array(fc.nat(), { maxLength: 8 }), (stream, places) => {
         const whole = parse([stream]);
         const pieces = parse(cut(stream, places));

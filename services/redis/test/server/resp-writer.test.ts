@@ -1,6 +1,6 @@
 import { formatDouble, type Reply } from "@quorate/machine";
 import { decode, scaled, type Wire } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { type Protocol, writeReply } from "../../src/server/resp-writer.ts";
 
@@ -82,8 +82,8 @@ function expected(value: Reply, protocol: Protocol): Wire {
 }
 
 describe("writeReply", () => {
-  it("encodes every reply as specified for RESP2 and RESP3", () => {
-    fc.assert(
+  it("encodes every reply as specified for RESP2 and RESP3", async () => {
+    await fc.assert(
       fc.property(reply, fc.constantFrom<Protocol>(2, 3), (value, protocol) => {
         const text = writeReply(value, protocol);
         const decoded = decode(text);

@@ -1,6 +1,6 @@
 import { utf8 } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { parseRegex } from "../../src/module/json/regex.ts";
 import { parseJson, printJson } from "../../src/module/json/value.ts";
@@ -11,7 +11,7 @@ const numRuns = scaled({ small: 300, all: 300, long: 50_000 });
 const compact = (text: string): string => printJson(parseJson(text, steps), { steps, bytesMax: 1e6 });
 
 describe("JSON text", () => {
-  it("is accepted exactly if JSON.parse accepts it, with the same value", () => {
+  it("is accepted exactly if JSON.parse accepts it, with the same value", async () => {
     const damaged = fc
       .tuple(
         fc.json({ stringUnit: "binary" }),
@@ -29,7 +29,7 @@ describe("JSON text", () => {
     };
     const refusing = (_: string, value: unknown) =>
       value === Infinity || value === -Infinity ? JSON.parse("") : value;
-    fc.assert(
+    await fc.assert(
       fc.property(damaged, (text) => {
         const found = outcome(() => JSON.parse(Buffer.from(compact(utf8(text)), "latin1").toString()));
         // Half a surrogate pair has no UTF-8.
@@ -45,7 +45,7 @@ describe("JSON text", () => {
   });
 });
 
-it("regular expressions find what those of JavaScript find", () => {
+it("regular expressions find what those of JavaScript find", async () => {
   const { pattern } = fc.letrec<{ pattern: string }>((tie) => ({
     pattern: fc.oneof(
       { maxDepth: 3 },
@@ -57,7 +57,7 @@ it("regular expressions find what those of JavaScript find", () => {
     ),
   }));
   const texts = fc.string({ unit: fc.constantFrom(..."ab1 é"), maxLength: 6 });
-  fc.assert(
+  await fc.assert(
     fc.property(
       pattern,
       texts,
@@ -126,7 +126,7 @@ describe("documents", () => {
   });
 });
 
-it("a document stays valid JSON after any writes whose paths select both a container and its content", () => {
+it("a document stays valid JSON after any writes whose paths select both a container and its content", async () => {
   const write = fc.constantFrom(
     "CLEAR",
     "DEL",
@@ -148,13 +148,13 @@ it("a document stays valid JSON after any writes whose paths select both a conta
       JSON.parse(driver.do("JSON.GET k") as string);
     }
   });
-  fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns });
   driver.run("JSON.SET", "k", "$", start);
   driver.run("JSON.CLEAR", "k", "$..*");
   expect(driver.do("JSON.GET k")).toBe('{"s":"v","a":[],"o":{}}');
 });
 
-it("a document stays readable, whichever bytes the path of JSON.SET has", () => {
+it("a document stays readable, whichever bytes the path of JSON.SET has", async () => {
   const name = fc.string({
     unit: fc.constantFrom(...'a"\\\0\x7f\x80\xc3\xa9\xed\xa0\xff'),
     minLength: 1,
@@ -166,5 +166,5 @@ it("a document stays readable, whichever bytes the path of JSON.SET has", () => 
     driver.run("JSON.SET", "k", path.replace("@", name), "2");
     expect(driver.run("JSON.GET", "k", "$.kept")).toEqual({ kind: "bulk", value: "[1]" });
   });
-  fc.assert(property, { numRuns });
+  await fc.assert(property, { numRuns });
 });

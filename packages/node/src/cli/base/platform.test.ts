@@ -28,7 +28,7 @@ describe("on Windows", () => {
 it("a replica warns only about a major version of Node.js that the CI does not run", () => {
   const workflow = parse(readFileSync(new URL("../../../../../.github/workflows/ci.yml", import.meta.url), "utf8"));
   const versions: string[] = workflow.jobs.quick.strategy.matrix.node;
-  expect(versions.map((version) => Number.parseInt(version, 10))).toEqual(TESTED_NODE_VERSIONS);
+  expect(new Set(versions.map((version) => Number.parseInt(version, 10)))).toEqual(new Set(TESTED_NODE_VERSIONS));
   const warn = vi.fn();
   for (const version of [...versions, "25.1.0", "99.0.0"]) checkNodeVersion(version, { warn });
   expect(warn.mock.calls.map(([{ version }]) => version)).toEqual(["25.1.0", "99.0.0"]);

@@ -17,7 +17,7 @@ const VERBS_WITHOUT_FILES = [
 ];
 
 /** The major versions of Node.js on which the CI runs the tests. */
-export const TESTED_NODE_VERSIONS: readonly number[] = [20, 22, 24, 26];
+export const TESTED_NODE_VERSIONS: readonly number[] = [26];
 
 /** Throws on Windows if the verb may store data. Node.js can neither sync a directory there, nor lock one with a socket. */
 export function checkPlatform(verb: string): void {

@@ -124,8 +124,8 @@ export class Remote {
       try {
         const headers = { ...this.#headers, ...init.headers };
         const signal = AbortSignal.timeout(timeoutMs);
-        const response = this.#send(`${url}${path}`, { ...init, headers, signal, redirect: "error" });
-        return { response: await orLost(response), url };
+        const response = await this.#send(`${url}${path}`, { ...init, headers, signal, redirect: "error" });
+        return { response, url };
       } catch (error) {
         if (error instanceof RemoteError) throw error;
         const remedy = certificateRemedy(causeCode(error));
@@ -140,29 +140,6 @@ export class Remote {
       ? "check the address, and that the replica runs"
       : "start a cluster with quorate local, or name a replica with --url";
     throw new RemoteError("unavailable", `cannot connect to ${where}${reasonOf(refusal)}; ${todo}`, refusal);
-  }
-}
-
-/** The functions that reject the requests in `orLost`. They share one listener, because Node.js warns about more than ten. */
-const waiting = new Set<(error: Error) => void>();
-
-function loseWaiting(): void {
-  for (const reject of waiting) reject(new Error("the connection has closed"));
-}
-
-/**
- * Rejects if the process has nothing left to wait for. On Node.js 20, `fetch` does not notice that a server closes the first
- * connection immediately, as a replica does after a freeze. The process would then end without a message.
- */
-async function orLost(response: Promise<Response>): Promise<Response> {
-  let reject!: (error: Error) => void;
-  const lost = new Promise<never>((_, rejectLost) => (reject = rejectLost));
-  if (waiting.add(reject).size === 1) process.on("beforeExit", loseWaiting);
-  try {
-    return await Promise.race([response, lost]);
-  } finally {
-    waiting.delete(reject);
-    if (waiting.size === 0) process.off("beforeExit", loseWaiting);
   }
 }
 

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { ENTRY_HEADER_BYTES, type EntryKind, findStrayEntries, readEntryHeader, writeEntry } from "./entry.ts";
 
@@ -21,8 +21,8 @@ const entries = fc.array(
  */
 const noise = fc.uint8Array({ minLength: BYTES, maxLength: BYTES, max: 5 });
 
-it("findStrayEntries finds the same headers as a check of each offset", () => {
-  fc.assert(
+it("findStrayEntries finds the same headers as a check of each offset", async () => {
+  await fc.assert(
     fc.property(noise, entries, fc.nat(BYTES), (bytes, written, from) => {
       const segment = Buffer.from(bytes);
       for (const { durable, kind, offset, salt } of written)
@@ -51,8 +51,8 @@ it("old bytes of a client are no entry, even if they have guessed the checksum",
   expect(findStrayEntries(segment, 0, SALT)).toEqual({ end: 0, durable: 0 });
 });
 
-it("an entry keeps any safe integer as its round", () => {
-  fc.assert(
+it("an entry keeps any safe integer as its round", async () => {
+  await fc.assert(
     fc.property(fc.maxSafeNat(), (round) => {
       const segment = Buffer.alloc(ENTRY_HEADER_BYTES);
       writeEntry(segment, 0, SALT, { kind: "record", durable: 0, sequence: 1, round, bytes: new Uint8Array(0) });

@@ -1,4 +1,4 @@
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { CertificateFile } from "../../../src/disk/log/certificate-file.ts";
 import { MemoryFiles } from "./memory-files.ts";
@@ -12,13 +12,13 @@ const open = (files: MemoryFiles, hash = HASH): Promise<CertificateFile> => Cert
 
 it("a power loss keeps each appended certificate, and the torn one whole or not at all", async () => {
   await fc.assert(
-    fc.asyncProperty(certificates, fc.infiniteStream(fc.boolean()), async (all, survives) => {
+    fc.property(certificates, fc.iterator(fc.boolean(), { minLength: Infinity }), async (all, survives) => {
       const files = new MemoryFiles();
       const file = await open(files);
       const disks: { readonly disk: MemoryFiles; readonly kept: number }[] = [];
       let kept = 0;
       const losePower = (): void =>
-        void disks.push({ disk: files.afterPowerLoss({ sector: () => survives.next().value, names: () => 0 }), kept });
+        void disks.push({ disk: files.afterPowerLoss({ sector: () => survives.next().value!, names: () => 0 }), kept });
       files.onStep = losePower;
       for (; kept < all.length; kept++) file.append(all[kept]!);
       losePower();
@@ -33,7 +33,7 @@ it("a power loss keeps each appended certificate, and the torn one whole or not 
 
 it("a corrupt certificate and all later ones are dropped, and can be appended again", async () => {
   await fc.assert(
-    fc.asyncProperty(certificates, fc.nat(), async (all, at) => {
+    fc.property(certificates, fc.nat(), async (all, at) => {
       const files = new MemoryFiles();
       const first = await open(files);
       for (const certificate of all) first.append(certificate);

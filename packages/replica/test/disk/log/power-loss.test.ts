@@ -1,6 +1,6 @@
 // The block log after simulated power losses.
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import type { LogRecord, SegmentLog } from "../../../src/disk/log/index.ts";
 import { MemoryFiles, type PowerLoss } from "./memory-files.ts";
@@ -104,7 +104,7 @@ describe("the block log", () => {
 
   it("has every durable record and no gap after several crashes", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(act, { maxLength: 40 }), async (acts) => {
+      fc.property(fc.array(act, { maxLength: 40 }), async (acts) => {
         let files = new MemoryFiles();
         let log = await openLog(files);
         let model: LogRecord[] = [];

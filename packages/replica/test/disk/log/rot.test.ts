@@ -1,7 +1,7 @@
 // Bits that change after they were durable, as opposed to torn writes.
 
 import { scaled, temporaryDirectory } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { nodeFiles, type SegmentLog, StorageError } from "../../../src/disk/log/index.ts";
 import { SEGMENT_HEADER_BYTES } from "../../../src/disk/log/segment.ts";
@@ -68,7 +68,7 @@ describe("corruption of the block log", () => {
 
   it("is found by a read and by a scrub", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.nat(LENGTHS.length - 1), fc.nat(), fc.nat(7), async (index, place, bit) => {
+      fc.property(fc.nat(LENGTHS.length - 1), fc.nat(), fc.nat(7), async (index, place, bit) => {
         const { files, log } = await written();
         const sequence = index + 1;
         const target = record(sequence, LENGTHS[index]!);

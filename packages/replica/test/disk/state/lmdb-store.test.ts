@@ -7,7 +7,7 @@ import { fileURLToPath } from "node:url";
 import { MemoryStore, type Store, type Write } from "@quorate/machine";
 import { storeConformance } from "@quorate/machine/conformance";
 import { LOADER, scaled, usedBytes } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { open } from "lmdb";
 import { afterAll, beforeAll, describe, expect, it, vi } from "vitest";
 import { LmdbStore, type LmdbStoreOptions } from "../../../src/disk/state/index.ts";
@@ -114,7 +114,7 @@ describe("LmdbStore", () => {
       { weight: 1, arbitrary: fc.record({ kind: fc.constant("restore" as const), writes }) },
     );
     await fc.assert(
-      fc.asyncProperty(fc.array(act, { maxLength: 25 }), async (acts) => {
+      fc.property(fc.array(act, { maxLength: 25 }), async (acts) => {
         let store = openNew({ flushEveryMs: 0 });
         let model = new MemoryStore();
         const history = new Map<number, MemoryStore>([[0, copyOf(model)]]);

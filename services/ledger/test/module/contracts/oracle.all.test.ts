@@ -1,6 +1,6 @@
 // `MedianOracle` with five reporters, of which one may be false.
 import { encodeAbi, fromBigInt, fromHex, hashSignature, keccak, Signer, toHex } from "@quorate/evm";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { beforeEach, expect, it } from "vitest";
 import { artifactOf } from "../../../contracts/compile.mjs";
 import { CHAIN_ID, word } from "../../wallet.ts";
@@ -42,10 +42,10 @@ function report(signer: Signer, price: bigint, { age = 0, chainId = CHAIN_ID, to
 
 const submit = (...reports: ReturnType<typeof report>[]) => oracle.call("submit((uint128,uint64,bytes)[])", [reports]);
 
-it("one false reporter cannot move the price outside the honest range", () => {
+it("one false reporter cannot move the price outside the honest range", async () => {
   const lies = fc.constantFrom(1n, 150n, 2n ** 128n - 1n);
   const prices = fc.array(fc.bigInt(100n, 200n), { minLength: 2, maxLength: 4 });
-  fc.assert(
+  await fc.assert(
     fc.property(prices, lies, fc.nat(4), (honest, lie, place) => {
       const all = honest.toSpliced(place, 0, lie);
       expect(submit(...all.map((price, at) => report(reporters[at]!, price)))).toBe("ok");

@@ -1,6 +1,6 @@
 import { fromBigInt, type Hex, toHex } from "@quorate/evm";
 import { SEED, scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import {
   chancesOf,
@@ -62,8 +62,8 @@ it("a candidate above one seat's weight always has one seat with its own weight,
 
 const WEIGHTS = fc.array(fc.oneof(fc.bigInt(1n, 10n), fc.bigInt(1n, 2n ** 129n)), { minLength: 4, maxLength: 100 });
 
-it("both rules fill all seats with different candidates, in any order of the candidates", () => {
-  fc.assert(
+it("both rules fill all seats with different candidates, in any order of the candidates", async () => {
+  await fc.assert(
     fc.property(WEIGHTS, fc.integer({ min: 4, max: 100 }), (weights, seats) => {
       const candidates = weighted(weights);
       for (const rule of [heaviest, (list: Weighted[], count: number) => draw(list, count, seedOf(seats))]) {
@@ -76,8 +76,8 @@ it("both rules fill all seats with different candidates, in any order of the can
   );
 });
 
-it("a candidate that stays away from a draw gives up its own seat, and changes no other one", () => {
-  fc.assert(
+it("a candidate that stays away from a draw gives up its own seat, and changes no other one", async () => {
+  await fc.assert(
     fc.property(WEIGHTS, fc.nat(), fc.nat(), (weights, number, mask) => {
       const seats = 4 + (number % (weights.length - 3));
       const before = weighted(weights).map((each, at) => ({ ...each, isAbsent: at < 31 && (mask >> at) % 4 === 3 }));
@@ -94,8 +94,8 @@ it("a candidate that stays away from a draw gives up its own seat, and changes n
 const UNEQUAL = fc.array(fc.oneof(fc.bigInt(1n, 1000n), fc.bigInt(1n, 10n ** 6n)), { minLength: 4, maxLength: 9 });
 const TOTAL = BigInt(STAKE_TOTAL);
 
-function forStakes(check: (seats: (Weighted & { stake: number })[], shareOf: (weight: bigint) => number) => void) {
-  fc.assert(
+async function forStakes(check: (seats: (Weighted & { stake: number })[], shareOf: (weight: bigint) => number) => void) {
+  await fc.assert(
     fc.property(fc.oneof(WEIGHTS, UNEQUAL), (weights) => {
       const stakes = stakesOf(weighted(weights));
       const all = sumOf(weighted(weights));
@@ -106,8 +106,8 @@ function forStakes(check: (seats: (Weighted & { stake: number })[], shareOf: (we
   );
 }
 
-it("the stakes add up to a million, and are proportional below 30 %", () => {
-  forStakes((seats) => {
+it("the stakes add up to a million, and are proportional below 30 %", async () => {
+  await forStakes((seats) => {
     expect(seats.reduce((sum, { stake }) => sum + stake, 0)).toBe(STAKE_TOTAL);
     const free = seats.filter(({ stake }) => stake < 300_000);
     const left = BigInt(free.reduce((sum, { stake }) => sum + stake, 0));
@@ -118,14 +118,14 @@ it("the stakes add up to a million, and are proportional below 30 %", () => {
   });
 });
 
-it("no seat has more than 1.25 times its share of the seated weight, rounded up", () => {
-  forStakes((seats, shareOf) => {
+it("no seat has more than 1.25 times its share of the seated weight, rounded up", async () => {
+  await forStakes((seats, shareOf) => {
     for (const { stake, weight } of seats) expect(stake).toBeLessThanOrEqual(Math.ceil(shareOf(5n * weight) / 4));
   });
 });
 
-it("a seat exceeds 30 % only up to its share of the weight, and only if the other seats can take no more", () => {
-  forStakes((seats, shareOf) => {
+it("a seat exceeds 30 % only up to its share of the weight, and only if the other seats can take no more", async () => {
+  await forStakes((seats, shareOf) => {
     const room = seats.reduce((sum, { weight }) => sum + Math.min(300_000, Math.ceil(shareOf(5n * weight) / 4)), 0);
     for (const { stake, weight } of seats)
       expect(stake).toBeLessThanOrEqual(room >= STAKE_TOTAL ? 300_000 : Math.max(300_000, shareOf(weight)));

@@ -4,7 +4,7 @@ import { array, bulk, type Reply } from "@quorate/machine";
 import { ENTRIES_MAX } from "@quorate/machine/internals";
 import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 
 interface Page {
@@ -40,11 +40,11 @@ const scanAll = (driver: Driver, name: string, count: number, between: (step: nu
 };
 
 describe("scans of hashes and sets", () => {
-  it.each(["HSCAN", "SSCAN"])("%s returns all entries that exist during the whole scan", (name) => {
+  it.each(["HSCAN", "SSCAN"])("%s returns all entries that exist during the whole scan", async (name) => {
     const add = name === "HSCAN" ? "HSET" : "SADD";
     const remove = name === "HSCAN" ? "HDEL" : "SREM";
     const entry = (member: string): string[] => (name === "HSCAN" ? [member, `of ${member}`] : [member]);
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 200 }),
         fc.integer({ min: 1, max: 40 }),

@@ -3,7 +3,7 @@
 import type { Reply } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 
 const membersOf = (reply: Reply): string[] => {
@@ -19,8 +19,8 @@ const withSet = (size: number, options = {}): { driver: Driver; members: string[
 };
 
 describe("random members", () => {
-  it("SPOP removes exactly the returned members", () => {
-    fc.assert(
+  it("SPOP removes exactly the returned members", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 300 }), fc.integer({ min: 0, max: 320 }), (size, count) => {
         const { driver, members } = withSet(size);
         const popped = membersOf(driver.run("SPOP", "s", String(count)));
@@ -33,8 +33,8 @@ describe("random members", () => {
     );
   });
 
-  it("SRANDMEMBER with a positive count returns distinct members and does not change the set", () => {
-    fc.assert(
+  it("SRANDMEMBER with a positive count returns distinct members and does not change the set", async () => {
+    await fc.assert(
       fc.property(fc.integer({ min: 1, max: 300 }), fc.integer({ min: 1, max: 320 }), (size, count) => {
         const { driver, members } = withSet(size);
         const chosen = membersOf(driver.run("SRANDMEMBER", "s", String(count)));

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { DEFAULT_CONFIG, fastDigester, MemoryStore, memberOf } from "@quorate/machine";
 import { Digests, openParts } from "@quorate/machine/internals";
 import { scaled } from "@quorate/test-kit";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
 import { afterScore, compareScored, packScore, readScore, type ScoredMember, SortedSet } from "./sorted-set.ts";
 
@@ -25,8 +25,8 @@ const step = fc.record({
 });
 
 describe("a sorted set", () => {
-  it("has the same content as a sorted array, in both indexes", () => {
-    fc.assert(
+  it("has the same content as a sorted array, in both indexes", async () => {
+    await fc.assert(
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const set = newSet();
         let model: ScoredMember[] = [];
@@ -67,8 +67,8 @@ const score = fc.oneof(
 );
 
 describe("a packed score", () => {
-  it("sorts like the score", () => {
-    fc.assert(
+  it("sorts like the score", async () => {
+    await fc.assert(
       fc.property(score, score, (left, right) => {
         expect(packScore(left) < packScore(right)).toBe(left < right);
         expect(packScore(left) === packScore(right)).toBe(left === right);
@@ -77,16 +77,16 @@ describe("a packed score", () => {
     );
   });
 
-  it("can be unpacked, with 0 for -0", () => {
-    fc.assert(
+  it("can be unpacked, with 0 for -0", async () => {
+    await fc.assert(
       fc.property(score, (value) => {
         expect(readScore(packScore(value))).toBe(value === 0 ? 0 : value);
       }),
     );
   });
 
-  it("is below `afterScore`, without other scores in between", () => {
-    fc.assert(
+  it("is below `afterScore`, without other scores in between", async () => {
+    await fc.assert(
       fc.property(score, score, (value, other) => {
         expect(afterScore(value) > `${packScore(value)}\xff\xff`).toBe(true);
         if (other > value) expect(packScore(other) >= afterScore(value)).toBe(true);

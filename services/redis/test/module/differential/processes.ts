@@ -90,7 +90,7 @@ export async function applyIn(
       bundle: true,
       format: "esm",
       platform: "node",
-      target: "node20",
+      target: "node26",
       conditions: ["@quorate/source"],
       plugins: [countedModules],
       minify: isMinified,
