@@ -40,13 +40,21 @@ const REPLACED =
   "concat copyWithin exec fill flat flatMap includes indexOf join lastIndexOf match matchAll replace replaceAll slice sort splice split test toSorted";
 
 export const METHODS: ReadonlyMap<string, MethodPrice> = byName<MethodPrice>([
-  ["at charAt charCodeAt clear codePointAt next pop return throw valueOf", {}],
+  ["at charAt charCodeAt clear codePointAt next pop return take throw valueOf", {}],
   ["bind entries keys subarray substring values", { bytes: 96 }],
   ["every find findIndex findLast findLastIndex forEach reduce reduceRight some", { hasCallback: true }],
   ["delete get has", { first: ["key"] }],
   ["endsWith startsWith", { first: ["read"] }],
-  ["add", { receiver: "grown", first: ["key"] }],
+  ["drop toArray", { receiver: "stepped" }],
+  ["add getOrInsert getOrInsertComputed", { receiver: "grown", first: ["key"] }],
   ["set", { receiver: "grown", first: ["key", "moved"] }],
+  [
+    "difference intersection isDisjointFrom isSubsetOf isSupersetOf symmetricDifference union",
+    { receiver: "combined", first: ["combined"] },
+  ],
+  ["resize transfer transferToFixedLength", { receiver: "fixedSize" }],
+  ["toBase64 toHex", { receiver: "read", result: "made" }],
+  ["encodeInto setFromBase64 setFromHex", { first: ["passed"] }],
   ["push", { bytesForEach: 20 }],
   ["shift", { receiver: "moved" }],
   ["unshift", { receiver: "moved", bytesForEach: 20 }],
@@ -143,5 +151,6 @@ export const BYTES = {
 
 /** The built-in methods that change the object on which they are called. */
 export const CHANGING_METHODS: ReadonlySet<string> = new Set(
-  words("add clear copyWithin delete fill pop push reverse set shift sort splice unshift"),
+  words(`add clear copyWithin delete fill getOrInsert getOrInsertComputed pop push reverse set setFromBase64 setFromHex shift
+    sort splice unshift`),
 );
