@@ -47,7 +47,7 @@ it.skipIf(spawnSync("prometheus", ["--version"]).status !== 0)(
     await expect.poll(() => query("quorate_server_ready == 1"), POLL).toHaveLength(3);
 
     const clients = await Promise.all([0, 1, 2].map((index) => RespClient.connect(cluster.redisPort(index))));
-    for (const end = performance.now() + 1000 * LOAD_SECONDS; performance.now() < end; ) {
+    for (const end = performance.now() + 1000 * LOAD_SECONDS; performance.now() < end;) {
       for (const client of clients) for (let key = 0; key < WRITES; key++) client.send(["INCR", `key ${key}`]);
       await Promise.all([...clients.map((client) => client.replies(WRITES)), pause(1000)]);
     }

@@ -184,7 +184,7 @@ class Cases {
 
   /** Resolves just before the keys expire. Clients write until then, as they do before the other cases. */
   async #loadBeforeExpiry(expectedMs: number): Promise<void> {
-    for (let loadMs = expectedMs; ; ) {
+    for (let loadMs = expectedMs; ;) {
       this.#leadMs = Math.max(this.#leadMs, Math.ceil(1.5 * loadMs));
       loadMs = await this.#load("expiring", this.#expiresAt - Date.now() - this.#leadMs);
       const leftMs = this.#leadMs - loadMs - this.#writingMs / 20;

@@ -34,7 +34,7 @@ async function flood({ host, port }: Address, name: string): Promise<ReadonlyMap
     for (const line of lines) replies.set(line, (replies.get(line) ?? 0) + 1);
     missing -= lines.length;
   });
-  for (const until = now() + FLOOD_MS; now() < until && !socket.destroyed; ) {
+  for (const until = now() + FLOOD_MS; now() < until && !socket.destroyed;) {
     const key = `${name}:${missing % 64}`;
     missing += 1;
     const isTaken = socket.write(`*3\r\n$3\r\nSET\r\n$${key.length}\r\n${key}\r\n$${VALUE.length}\r\n${VALUE}\r\n`);

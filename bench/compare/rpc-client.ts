@@ -17,7 +17,7 @@ export class RpcClient {
   /** Sends an HTTP POST request, and returns the body of the response. */
   async post(body: string): Promise<string> {
     this.#socket.write(`${this.#head}${body.length}\r\n\r\n${body}`);
-    for (let text = ""; ; ) {
+    for (let text = ""; ;) {
       text += (await once(this.#socket, "data"))[0];
       const answer = bodyOf(text);
       if (answer !== undefined) return answer;

@@ -48,7 +48,7 @@ export class Feeder<S extends Store> {
    */
   longestStep(commands: readonly Words[]): number {
     return this.#apply(commands, (steps) => {
-      for (let ms = 0; ; ) {
+      for (let ms = 0; ;) {
         const start = process.cpuUsage();
         const { done, value } = steps.next();
         ms = Math.max(ms, millisSince(start));

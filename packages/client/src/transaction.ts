@@ -46,8 +46,7 @@ export interface Transaction<T extends readonly Command[], E extends readonly Co
 
 /** The result of a transaction. If `held` is true, `replies` are those of `do`, and otherwise those of `else`. */
 export type TransactionReply<T extends readonly Command[], E extends readonly Command[]> =
-  | { readonly held: true; readonly replies: RepliesOf<T> }
-  | { readonly held: false; readonly replies: RepliesOf<E> };
+  { readonly held: true; readonly replies: RepliesOf<T> } | { readonly held: false; readonly replies: RepliesOf<E> };
 
 export function transactionCommand<const T extends readonly Command[], const E extends readonly Command[]>(
   transaction: Transaction<T, E>,

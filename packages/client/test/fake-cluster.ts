@@ -73,7 +73,7 @@ export class SharedState {
 
   /** Commits empty blocks until all due timers and expirations are applied. */
   applyDue(): void {
-    for (let last = -1; this.#nextDeadline !== undefined && this.#nextDeadline <= this.now; ) {
+    for (let last = -1; this.#nextDeadline !== undefined && this.#nextDeadline <= this.now;) {
       if (this.#nextDeadline === last) break;
       last = this.#nextDeadline;
       this.commit([]);

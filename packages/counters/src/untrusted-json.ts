@@ -131,7 +131,7 @@ class TokenReader {
 
   /** Returns the position after the closing quote of the string that begins here. */
   #endOfString(): number {
-    for (let quote = this.#at; ; ) {
+    for (let quote = this.#at; ;) {
       quote = this.#text.indexOf('"', quote + 1);
       if (quote < 0) throw this.#missing("a complete string");
       let backslashes = 0;

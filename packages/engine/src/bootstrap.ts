@@ -7,8 +7,7 @@
 // forms only if every initial member has lost its volume.
 
 export type BootstrapState =
-  | { readonly phase: "new" }
-  | { readonly phase: "proposed" | "formed"; readonly cluster: string };
+  { readonly phase: "new" } | { readonly phase: "proposed" | "formed"; readonly cluster: string };
 
 /** A replica's description of itself during bootstrap. It is sent in requests and in answers. */
 export type BootstrapReport = BootstrapState & {

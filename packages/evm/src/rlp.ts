@@ -42,9 +42,9 @@ function write(target: Uint8Array, end: number, item: RlpItem): number {
   if (typeof item === "number") start = writeNumber(target, end, item);
   else if (typeof item === "bigint")
     for (let rest = item; rest > 0n; rest >>= 8n) target[--start] = Number(rest & 0xffn);
-  else if (typeof item === "string") for (let at = item.length; at > 0; ) target[--start] = item.charCodeAt(--at);
+  else if (typeof item === "string") for (let at = item.length; at > 0;) target[--start] = item.charCodeAt(--at);
   else if (isList(item)) {
-    for (let at = item.length; at > 0; ) start = write(target, start, item[--at]!);
+    for (let at = item.length; at > 0;) start = write(target, start, item[--at]!);
     return writePrefix(target, start, end - start, 0xc0);
   } else target.set(item, (start -= item.length));
   return end - start === 1 && target[start]! < 0x80 ? start : writePrefix(target, start, end - start, 0x80);

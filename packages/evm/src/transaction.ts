@@ -87,7 +87,7 @@ export function typed(type: number, body: Uint8Array): Uint8Array {
  */
 function isShallow(bytes: Uint8Array): boolean {
   const ends: number[] = [];
-  for (let at = 0; at < bytes.length; ) {
+  for (let at = 0; at < bytes.length;) {
     while (at >= (ends.at(-1) ?? Number.POSITIVE_INFINITY)) ends.pop();
     const first = bytes[at++]!;
     spend(ITEM_OPS);

@@ -142,7 +142,7 @@ export function variablesWithoutStrings(statement: Program["body"][number]): Rea
     else note(declaredBy(node));
   });
   // Each removal can disqualify other variables.
-  for (let size = -1; size !== variables.size; ) {
+  for (let size = -1; size !== variables.size;) {
     size = variables.size;
     for (const name of variables)
       if (!values.get(name)!.every((value) => value !== undefined && isNoString(value, variables)))

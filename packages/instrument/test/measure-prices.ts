@@ -99,7 +99,7 @@ function repeat(run: Run, input: unknown, results: unknown[]): { bytes: number; 
 function timeOf(run: Run, input: unknown, pass: number): readonly [time: number, runs: number] {
   let runs = 1;
   let best = Number.POSITIVE_INFINITY;
-  for (let attempts = 0; attempts < ATTEMPTS_MAX && best > TIME_ENOUGH; ) {
+  for (let attempts = 0; attempts < ATTEMPTS_MAX && best > TIME_ENOUGH;) {
     const { bytes, ops, used } = repeat(run, input, new Array(runs).fill(undefined));
     const paid = ops + bytes / COLLECTED_BYTES_PER_OP + DRIVER_OPS * runs;
     const isLong = paid >= OPS_MIN || bytes >= BYTES_MIN || (used > 16 * pass * OPS_MIN && attempts++ > 0);

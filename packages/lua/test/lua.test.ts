@@ -75,7 +75,10 @@ describe("Lua", () => {
       ),
     }));
     const directory = temporaryDirectory("lua");
-    const expressions = await fc.sample(expression, { numRuns: scaled({ small: 2000, all: 2000, long: 40_000 }), seed: 7 });
+    const expressions = await fc.sample(expression, {
+      numRuns: scaled({ small: 2000, all: 2000, long: 40_000 }),
+      seed: 7,
+    });
     const bodies = expressions.map((text) => `pcall(function() local x,s,t=4,'text',{5,k='v'} return ${text} end)`);
     const source = `${SHOW}local r={} ${bodies.map((body) => `r[#r+1]=all(${body})`).join(" ")} return table.concat(r,'\\n')`;
     const file = join(directory, "program.lua");

@@ -165,7 +165,7 @@ describe("the change log", () => {
         for (const size of commits) driver.commit(Array.from({ length: size }, (_, n) => ["SET", `k${n}`, "v"]));
         const total = commits.reduce((sum, size) => sum + size, 0);
         const seen: number[] = [];
-        for (let cursor = 1; ; ) {
+        for (let cursor = 1; ;) {
           const reply = driver.query(["CHANGES.READ", String(cursor), "COUNT", String(page)]);
           if (!("kind" in reply) || reply.kind !== "array") throw new Error("a page was expected");
           const [next, changes] = reply.items;

@@ -15,15 +15,7 @@ export type Word = string | number | bigint | Uint8Array;
  * are bigints if a number would not be exact. In the reply of a transaction, a `CallError` stands for a failed command.
  */
 export type Value =
-  | string
-  | number
-  | bigint
-  | boolean
-  | null
-  | Uint8Array
-  | CallError
-  | readonly Value[]
-  | ReadonlyMap<Value, Value>;
+  string | number | bigint | boolean | null | Uint8Array | CallError | readonly Value[] | ReadonlyMap<Value, Value>;
 
 /** The error of a failed command. Check `outcome` before you repeat the command. */
 export class CallError extends Error {

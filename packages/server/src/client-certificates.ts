@@ -4,8 +4,7 @@ import type { Server, Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
 
 export type ClientCertificate =
-  | { readonly kind: "valid"; readonly user: string }
-  | { readonly kind: "invalid"; readonly why: string };
+  { readonly kind: "valid"; readonly user: string } | { readonly kind: "invalid"; readonly why: string };
 
 const shown = new WeakMap<Socket, ClientCertificate>();
 

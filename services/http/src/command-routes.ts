@@ -54,7 +54,7 @@ async function sendAnswers(exchange: Exchange, finished: MeasuredCommand[]): Pro
   const writer = new JsonWriter(server.replica.connections.gate.memory.bytesMax);
   let replyBytes = finished.reduce((sum, { bytes }) => sum + bytes, 0);
   writer.add('{"answers":[');
-  for (finished.reverse(); finished.length > 0; ) {
+  for (finished.reverse(); finished.length > 0;) {
     const command = finished.pop()!;
     const bytesBefore = writer.bytes;
     writer.write(toAnswer(command));

@@ -25,7 +25,7 @@ export class UnfinishedMessage {
     // One fragment keeps its whole chunk in memory.
     const chunkBytes = PART_BYTES + chunk.length;
     this.#bytes += chunkBytes;
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       if (this.#payloadLeft === 0 && !this.#addToHeader(chunk[at++]!)) continue;
       const skipped = Math.min(this.#payloadLeft, chunk.length - at);
       at += skipped;

@@ -38,7 +38,9 @@ it("no sequence of pipelined requests causes an error in the server, or keeps a 
   const { connect, fetch, lines, replica } = await openServer();
   const sequences = [
     ...NAMES.flatMap((first) => NAMES.map((second) => [first, second])),
-    ...await fc.sample(fc.array(fc.constantFrom(...NAMES), { maxLength: 6 }), { numRuns: scaled({ small: 20, all: 200, long: 5000 }) }),
+    ...(await fc.sample(fc.array(fc.constantFrom(...NAMES), { maxLength: 6 }), {
+      numRuns: scaled({ small: 20, all: 200, long: 5000 }),
+    })),
   ];
   for (const sequence of sequences) {
     const socket = connect();

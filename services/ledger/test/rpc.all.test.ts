@@ -41,7 +41,7 @@ it("shuffled transactions of one sender, each sent to all four replicas, run onc
   const urls = [0, 1, 2, 3].map((index) => cluster.httpUrl(index));
   await Promise.all(
     urls.map(async (url) => {
-      for (const waiting = [...sent]; waiting.length > 0; ) {
+      for (const waiting = [...sent]; waiting.length > 0;) {
         const batch = Array.from({ length: 20 }, () => waiting.splice(chance.below(waiting.length), 1)[0]!);
         const hashes = await Promise.all(batch.map(({ raw }) => rpcWithRetries(url, "eth_sendRawTransaction", raw)));
         expect(hashes).toEqual(batch.map(({ hash }) => hash));

@@ -110,7 +110,7 @@ async function exportAudit(client: Sender, verifier: Verifier): Promise<string> 
   const readRange = async (trail: Trail, first: number, last: number): Promise<Map<number, string>> => {
     const lines = found.get(trail) ?? new Map<number, string>();
     found.set(trail, lines);
-    for (let cursor = first; cursor <= last; ) {
+    for (let cursor = first; cursor <= last;) {
       if (lines.has(cursor)) {
         cursor++;
         continue;

@@ -93,7 +93,7 @@ async function waitForLease(terms: LeaseTerms, deadline: Deadline, context: Leas
         await watch.started;
         continue;
       }
-      for (let mayBeGranted = false; !mayBeGranted; ) {
+      for (let mayBeGranted = false; !mayBeGranted;) {
         change ??= nextChange(watch);
         const hasChanged = await happensWithin(change, Math.min(deadline.remainingMs, RECHECK_MS), deadline.signal);
         if (deadline.isOver) return undefined;

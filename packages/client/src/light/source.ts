@@ -50,7 +50,7 @@ export function sourceOf(client: LightClient, urls: readonly string[], options: 
     throw new QuorateError("UNPROVEN", `no replica has supplied a valid proof (${problems.join("; ")})`);
   };
   const follow = async (request: Request): Promise<void> => {
-    for (let term = -1; term < client.checkpoint.term; ) {
+    for (let term = -1; term < client.checkpoint.term;) {
       ({ term } = client.checkpoint);
       client.takeHandovers(await request<Handover[]>("quorate_getHandovers", term));
     }

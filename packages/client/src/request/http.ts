@@ -161,7 +161,7 @@ async function readJson(response: Response): Promise<unknown> {
   const decoder = new TextDecoder("utf-8", { fatal: true });
   let text = "";
   let bytes = 0;
-  for (const reader = response.body?.getReader(); reader !== undefined; ) {
+  for (const reader = response.body?.getReader(); reader !== undefined;) {
     const { done, value } = await reader.read();
     if (done) break;
     bytes += value.length;

@@ -12,7 +12,7 @@ const REASON_CHARACTERS_MAX = 200;
  */
 function originOf(root: InnerCall): InnerCall | undefined {
   if (root.error === undefined) return undefined;
-  for (let call = root; ; ) {
+  for (let call = root; ;) {
     const last = call.calls?.at(-1);
     if (last?.error === undefined || last.output !== call.output) return call;
     call = last;
@@ -20,7 +20,7 @@ function originOf(root: InnerCall): InnerCall | undefined {
 }
 
 function* inOrder(root: InnerCall): Generator<readonly [call: InnerCall, depth: number]> {
-  for (const waiting = [[root, 0] as readonly [InnerCall, number]]; waiting.length > 0; ) {
+  for (const waiting = [[root, 0] as readonly [InnerCall, number]]; waiting.length > 0;) {
     const [call, depth] = waiting.pop()!;
     yield [call, depth];
     for (const inner of call.calls?.toReversed() ?? []) waiting.push([inner, depth + 1]);

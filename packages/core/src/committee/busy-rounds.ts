@@ -16,7 +16,7 @@ export type MemberDelay = (from: number, to: number) => number;
 export function whenReached(stakes: readonly number[], stake: number, timeOf: (member: number) => number): number {
   const times = stakes.map((_, member) => timeOf(member));
   // For the usual few members, repeated scans are several times as quick as a sort.
-  for (let sum = 0, reached = Number.NEGATIVE_INFINITY; ; ) {
+  for (let sum = 0, reached = Number.NEGATIVE_INFINITY; ;) {
     let next = Number.POSITIVE_INFINITY;
     for (const time of times) if (time > reached && time < next) next = time;
     for (let member = 0; member < times.length; member++) if (times[member] === next) sum += stakes[member]!;

@@ -106,7 +106,7 @@ export function decodeSignatures(
     const place = reader.varintUpTo(earlier.length, "too-large");
     return earlier[(place > 0 ? place : earlier.push(reader.take(DIGEST_BYTES))) - 1]!;
   };
-  for (let last = -1; reader.remaining > 0; ) {
+  for (let last = -1; reader.remaining > 0;) {
     const member = reader.byte();
     const count = reader.byte();
     if (count > form.blocksMax) return undefined;

@@ -15,7 +15,7 @@ export function commandEnd(payload: Uint8Array, at: number): number {
 /** Splits a valid payload into its commands, without copying them. */
 export function commandsOf(payload: Uint8Array): Uint8Array[] {
   const commands: Uint8Array[] = [];
-  for (let at = 0; at < payload.length; ) {
+  for (let at = 0; at < payload.length;) {
     const end = commandEnd(payload, at);
     commands.push(payload.subarray(at + COMMAND_OVERHEAD, end));
     at = end;

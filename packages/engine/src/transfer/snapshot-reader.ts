@@ -47,7 +47,7 @@ export class SnapshotReader {
     }
     this.#at = Math.min(this.#start + skip, this.#entries.offset);
     const parts: Uint8Array[] = [];
-    for (let left = size; left > 0 && this.#key !== undefined; ) {
+    for (let left = size; left > 0 && this.#key !== undefined;) {
       const part = this.#piece.subarray(this.#at, this.#at + left);
       parts.push(part);
       left -= part.length;

@@ -412,7 +412,7 @@ export class StateCopy {
       !isHere && !asked.has(source) && (asked.size === 0 || this.#isDue(askedAt + lateMs, now));
     const sizeMax = Math.min(REQUESTED_BYTES_MAX, source.window / 4);
     let requested = source.requests.reduce((sum, { size }) => sum + size, 0);
-    for (let at = 0; at < this.#open.length && requested < source.window && source.requests.length < REQUESTS_MAX; ) {
+    for (let at = 0; at < this.#open.length && requested < source.window && source.requests.length < REQUESTS_MAX;) {
       const first = this.#open[at++]!;
       if (!isWanted(first)) continue;
       const chunks = [first];

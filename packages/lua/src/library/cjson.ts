@@ -307,7 +307,7 @@ class Decoder {
   }
 
   #skip(): void {
-    for (let code = this.#text.charCodeAt(this.#at); code === 32 || code === 9 || code === 10 || code === 13; )
+    for (let code = this.#text.charCodeAt(this.#at); code === 32 || code === 9 || code === 10 || code === 13;)
       code = this.#text.charCodeAt(++this.#at);
   }
 

@@ -10,7 +10,7 @@ export function format(runtime: Runtime, args: Arguments, toDisplay: (position: 
   const template = runtime.string(args.string(1));
   const result = new TextBuilder();
   let position = 1;
-  for (let at = 0; at < template.length; ) {
+  for (let at = 0; at < template.length;) {
     runtime.work(CODED_STEPS);
     const percent = template.indexOf("%", at);
     if (percent < 0) {

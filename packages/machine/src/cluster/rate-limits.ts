@@ -65,7 +65,7 @@ class Use {
   constructor(parts: RateLimitParts, key: ByteString) {
     this.#parts = parts;
     this.#key = key;
-    for (const from = new Unpacker(parts.batch.peek(key) ?? ""); !from.done; )
+    for (const from = new Unpacker(parts.batch.peek(key) ?? ""); !from.done;)
       this.#fullAt.set(from.varint() - 1, from.varint());
   }
 

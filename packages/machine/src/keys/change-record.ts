@@ -44,7 +44,7 @@ export class ChangeRecord {
 
   #decode(countMax: number): readonly ByteString[] {
     const words: ByteString[] = [];
-    for (const from = new Unpacker(this.#packed); !from.done && words.length < countMax; ) {
+    for (const from = new Unpacker(this.#packed); !from.done && words.length < countMax;) {
       const small = from.sized();
       words.push(this.#large?.get(words.length) ?? small);
     }

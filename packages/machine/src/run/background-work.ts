@@ -149,7 +149,7 @@ export function* deliverChangeRecords(context: KernelContext): Steps {
   const changeRecordsById = context.derivedIndexes.takeChangeRecords();
   for (const { database, id } of context.databases.derivedIndexesWhere((each) => changeRecordsById.has(each.id))) {
     const changeRecords = changeRecordsById.get(id)!;
-    for (let from = 0; from < changeRecords.length; ) {
+    for (let from = 0; from < changeRecords.length;) {
       const { bytes, to } = nextDelivery(changeRecords, from);
       const delivered = changeRecords.slice(from, to);
       const deliver = (): void => {

@@ -108,7 +108,7 @@ function positionOf(places: readonly Place[], place: Place): number {
 
 function unpackTurns(record: ByteString): Map<ByteString, number> {
   const used = new Map<ByteString, number>();
-  for (const from = new Unpacker(record); !from.done; ) used.set(from.sized(), from.varint());
+  for (const from = new Unpacker(record); !from.done;) used.set(from.sized(), from.varint());
   return used;
 }
 

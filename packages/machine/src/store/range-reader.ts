@@ -88,7 +88,7 @@ export class RangeReader {
     const direction = reverse === true ? DESCENDING : ASCENDING;
     const found = new Found(limit, bytesMax);
     const [start, end] = direction.order(from, to);
-    for (let position = start, at = 0; ; ) {
+    for (let position = start, at = 0; ;) {
       // If few enough written entries precede them, all stored entries belong to the result. Half of the rest is certain in that way.
       const isExact = this.#wastedBytes > 0;
       const count = isExact ? Math.ceil(found.left / 2) : found.left;
@@ -120,7 +120,7 @@ export class RangeReader {
       if (skipped >= SKIPPED_MIN) this.hidden.add(direction.order(skippedFrom, position));
       skipped = 0;
     };
-    for (let position = start; precedes(position, end) && !found.isFull; ) {
+    for (let position = start; precedes(position, end) && !found.isFull;) {
       const span = this.hidden.next(position, reverse);
       const [hiddenStart, hiddenEnd] = span === undefined ? [end, end] : direction.order(...span);
       if (!precedes(position, hiddenStart)) {

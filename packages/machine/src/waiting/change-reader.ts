@@ -121,7 +121,7 @@ export class ChangeReader {
   }
 
   #readCommit(isOneCommand: boolean): void {
-    for (let count = PAGE_SIZE; count === PAGE_SIZE; ) {
+    for (let count = PAGE_SIZE; count === PAGE_SIZE;) {
       const page = this.page(this.#next, PAGE_SIZE);
       if (page.kind === "failure") {
         this.#skipToEnd();

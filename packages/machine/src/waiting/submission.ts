@@ -37,14 +37,7 @@ export interface Submission {
 
 /** Why a command or read was not executed. */
 export type RefusalReason =
-  | "no-quorum"
-  | "recovering"
-  | "diverged"
-  | "too-large"
-  | "overloaded"
-  | "stopping"
-  | "removed"
-  | "bad-command";
+  "no-quorum" | "recovering" | "diverged" | "too-large" | "overloaded" | "stopping" | "removed" | "bad-command";
 
 export type Outcome =
   /**

@@ -4,8 +4,7 @@ import { type Address, addressSchema, MEMBER_ADDRESSES, type Setting } from "@qu
 import { z } from "zod";
 
 export type FirstBackup =
-  | { readonly kind: "file"; readonly path: string }
-  | (S3Options & { readonly kind: "s3"; readonly object: S3Location });
+  { readonly kind: "file"; readonly path: string } | (S3Options & { readonly kind: "s3"; readonly object: S3Location });
 
 /** The `join.*` settings of a replica, with which it forms or joins a cluster by itself. Paths are absolute. */
 export interface JoinConfig {

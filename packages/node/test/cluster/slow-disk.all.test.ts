@@ -42,7 +42,7 @@ async function startWithSlowDisk() {
 it("a client gets no error while its replica falls behind, but applies commits", async () => {
   const { disk, slow } = await startWithSlowDisk();
   disk.writeMs = 3000;
-  for (let waitedMs = 0; waitedMs < 1.7 * DEFAULT_DEADLINE_MS; ) {
+  for (let waitedMs = 0; waitedMs < 1.7 * DEFAULT_DEADLINE_MS;) {
     const sentAt = performance.now();
     expect(await slow.run("SET", "a", LARGE)).toBe("OK");
     waitedMs = performance.now() - sentAt;

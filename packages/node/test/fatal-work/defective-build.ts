@@ -14,7 +14,7 @@ const DEFECTS: Readonly<Record<string, () => unknown>> = {
     for (;;);
   },
   heap() {
-    for (const kept: number[][] = []; ; ) kept.push(new Array<number>(100_000).fill(kept.length));
+    for (const kept: number[][] = []; ;) kept.push(new Array<number>(100_000).fill(kept.length));
   },
   stack: () => recurse(0),
   invariant: () => invariant(false, "a planted defect"),

@@ -174,7 +174,7 @@ export function compareHistories(seed: number, commits = COMMITS): Compared {
   }
   const { afterPause, beforePause } = drawEnding(rng);
   const ending = [...beforePause, ...afterPause];
-  for (let { time } = replicas[0]!.machine; ; ) {
+  for (let { time } = replicas[0]!.machine; ;) {
     const words = ending.shift();
     if (words === afterPause[0]) time += LAST_PAUSE_MS;
     const payload = words && [encoded([RESUME]), encoded(words.map(String), { user: users[0]! })];

@@ -201,7 +201,7 @@ export function fuzzWork(seed: number, mutations: number): Fuzzed {
   }
 
   for (const example of examples) run(example);
-  for (let done = 0; done < mutations; ) {
+  for (let done = 0; done < mutations;) {
     const hot = [...records.values()].filter(({ ops }) => ops > 2);
     const pools = [examples.map((input) => ({ input })), [...records.values()], hot, [...worst.values()]];
     let { lines, user } = mutator.pick<{ input: Input }>(mutator.pick(pools.filter(({ length }) => length > 0))).input;

@@ -86,7 +86,7 @@ it("a bit flipped anywhere in a state is detected, harmless, or crashes the read
   writeFileSync(join(directory, "expected.json"), JSON.stringify({ genesisHash: toHex(hash), index, digest, values }));
 
   const counts: Record<string, number> = {};
-  for (let from = 0; from < FLIPS; ) {
+  for (let from = 0; from < FLIPS;) {
     const { results, signal } = await readRotten(pristine, join(directory, "scratch"), from);
     const last = results.findLast((line) => line.startsWith("flip "))!;
     from = Number(last.slice("flip ".length)) + 1;

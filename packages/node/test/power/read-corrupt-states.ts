@@ -51,7 +51,7 @@ async function readState(): Promise<string> {
     store = LmdbStore.open({ path: scratch, genesisHash });
     const machine = createMachine({ store, digester: fastDigester });
     if (!machine.scrub()) return "found";
-    for (let next: string | undefined = ""; next !== undefined; ) next = store.scrub(next, 100);
+    for (let next: string | undefined = ""; next !== undefined;) next = store.scrub(next, 100);
     // A state of an earlier commit cannot be compared here; its hash was checked.
     if (machine.index < expected.index) return "harmless";
     const keys = Object.keys(expected.values);

@@ -29,7 +29,7 @@ export class ByteReader {
   /** Returns the next `length` bytes without consuming them. Returns fewer bytes at the end of the input. */
   peek(length: number): Buffer {
     const parts = [this.#rest];
-    for (let bytes = this.#rest.length; bytes < length; ) {
+    for (let bytes = this.#rest.length; bytes < length;) {
       const next = this.#chunks.next();
       if (next.done === true) break;
       parts.push(next.value);

@@ -23,8 +23,7 @@ export interface Certified {
 }
 
 export type Subject =
-  | { readonly kind: "server"; readonly hosts: readonly string[] }
-  | { readonly kind: "client"; readonly user: string };
+  { readonly kind: "server"; readonly hosts: readonly string[] } | { readonly kind: "client"; readonly user: string };
 
 interface Issuer {
   readonly name: x509.Name;

@@ -29,7 +29,7 @@ export async function fetchCertificates(
 ): Promise<readonly Uint8Array[]> {
   const certificates: Uint8Array[] = [];
   const refusal = () => new InquiryError("the member lacks the epochs of the token, or has sent false ones");
-  for (let epoch = firstEpoch(genesis); certificates.length < token.epoch; ) {
+  for (let epoch = firstEpoch(genesis); certificates.length < token.epoch;) {
     if (certificates.length > 0) await setTimeout(PAUSE_MS);
     const answer = await ask(
       options,

@@ -41,7 +41,7 @@ async function setUp(silenceMs: number) {
    */
   const fill = async (): Promise<void> => {
     const frame = new Uint8Array(64 * 1024).fill(1);
-    for (let still = 0; still < 20; ) {
+    for (let still = 0; still < 20;) {
       const before = queued().blocks;
       if (before < 2_000_000) transport.send(0, "blocks", frame);
       await turn();

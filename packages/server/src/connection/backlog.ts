@@ -13,7 +13,7 @@ export async function acceptBacklog(server: Server): Promise<void> {
   let accepted = 0;
   const count = (): void => void accepted++;
   server.on("connection", count).on("drop", count);
-  for (let before = -1; before < accepted && accepted < BACKLOG; ) {
+  for (let before = -1; before < accepted && accepted < BACKLOG;) {
     before = accepted;
     // Wait twice, because the first wait may end in the current iteration of the event loop.
     await setImmediate();

@@ -132,7 +132,7 @@ export class WorkQueue {
   #run(steps: Iterator<undefined, void>): boolean {
     const start = performance.now() - this.#usedMs;
     let isDone = false;
-    for (const turnMs = this.#turnMs; !isDone && this.#usedMs < turnMs; ) {
+    for (const turnMs = this.#turnMs; !isDone && this.#usedMs < turnMs;) {
       isDone = steps.next().done === true;
       this.#usedMs = performance.now() - start;
     }

@@ -96,7 +96,7 @@ function pathTo(
   reached: ReadonlyMap<number, { readonly edge: Dependency }>,
 ): readonly Dependency[] {
   const path = [last];
-  for (let node = last.from; node !== start; ) {
+  for (let node = last.from; node !== start;) {
     const { edge } = reached.get(node)!;
     path.push(edge);
     node = edge.from;

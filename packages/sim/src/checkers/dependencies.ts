@@ -284,7 +284,7 @@ function checkGroups(
 ): void {
   const elementsOf = new Map(writers.map(({ at, wrote }) => [at, wrote]));
   const versions = longest?.found ?? [];
-  for (let at = 0; at < versions.length; ) {
+  for (let at = 0; at < versions.length;) {
     const writer = writerOf.get(versions[at]!);
     const wrote = writer === undefined ? undefined : elementsOf.get(writer);
     // Elements without a writer and incomplete transactions at the end are other faults.

@@ -14,13 +14,10 @@ import { WALL_EPOCH_MS } from "../world/clock.ts";
 import { errorCode, isRefusedForGood, isRejection, replyValue, type Words, wordsOf } from "./words.ts";
 
 export type Result =
-  | { readonly kind: "reply"; readonly reply: Reply }
-  | { readonly kind: "failed" }
-  | { readonly kind: "unknown" };
+  { readonly kind: "reply"; readonly reply: Reply } | { readonly kind: "failed" } | { readonly kind: "unknown" };
 
 type Wait =
-  | { readonly kind: "request"; readonly request: Request }
-  | { readonly kind: "sleep"; readonly forMs: Millis };
+  { readonly kind: "request"; readonly request: Request } | { readonly kind: "sleep"; readonly forMs: Millis };
 
 /**
  * A part of a simulated client's work, as a generator that yields while it waits for a reply or sleeps, and returns a value of

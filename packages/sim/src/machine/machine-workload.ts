@@ -278,7 +278,7 @@ export class MachineClients implements ExerciseContext {
 function readChanges(query: ExerciseEnd["query"]): readonly Change[] {
   const [first, last] = listOf(query("CHANGES.RANGE")) as readonly [number, number];
   const changes: Change[] = [];
-  for (let cursor = first; cursor <= last; ) {
+  for (let cursor = first; cursor <= last;) {
     // A larger page can exceed the limits of a scenario.
     const reply = query("CHANGES.READ", cursor, "COUNT", 50);
     if (reply.kind === "error") throw new Error(`CHANGES.READ ${cursor} has failed: ${reply.text}`);

@@ -79,7 +79,7 @@ class BootstrapRun {
     const rng = this.#rng;
     for (const replica of this.#replicas) events.after(rng.exponential(100), () => this.#start(replica));
     const meanMs = rng.pick([50, 200, 600]);
-    for (let at = 0; (at += rng.exponential(meanMs)) < FAULTS_END_MS; ) events.at(at, () => this.#strike());
+    for (let at = 0; (at += rng.exponential(meanMs)) < FAULTS_END_MS;) events.at(at, () => this.#strike());
     events.at(FAULTS_END_MS, () => {
       const restores = this.#hasBackup;
       for (const replica of this.#replicas) {

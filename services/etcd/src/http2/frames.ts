@@ -72,7 +72,7 @@ export class FrameReader {
 
   read(input: Buffer): void {
     const partial = this.#partial;
-    for (let at = this.#readPreface(input); at < input.length; ) {
+    for (let at = this.#readPreface(input); at < input.length;) {
       const end = at + (partial.length === 0 ? neededBytes(input, at) : neededBytes(partial.bytes, 0) - partial.length);
       if (partial.length === 0 && end <= input.length) this.#onFrame(frameIn(input, at, end));
       else {

@@ -155,7 +155,7 @@ class Import {
 
   async *#ownPages(): AsyncGenerator<readonly KeyValue[]> {
     type Fields = [ByteString, ByteString, number, number, number, string];
-    for (let next: ByteString | null = UNBOUNDED; next !== null; ) {
+    for (let next: ByteString | null = UNBOUNDED; next !== null;) {
       const reply = await this.#options.run(["ETCD.RANGE", next, "END", UNBOUNDED, "SLICE"]);
       const [, , , keys, rest] = reply as [number, number, number, Fields[], ByteString | null];
       yield keys.map(([key, value, createRevision, modRevision, version, lease]) => {

@@ -68,7 +68,7 @@ export class Source {
   /** All keys at a revision, in order. */
   async *pages(revision: number): AsyncGenerator<readonly KeyValue[]> {
     type Page = { readonly kvs: readonly KeyValueMessage[]; readonly more: boolean };
-    for (let key = ALL.key, limit = 16; ; ) {
+    for (let key = ALL.key, limit = 16; ;) {
       const { kvs, more } = await this.#call<Page>("Range", { ...ALL, key, limit, revision });
       const page = kvs.map(keyValueOf);
       yield page;

@@ -275,7 +275,7 @@ export const historyCommands: readonly CommandDefinition[] = [
       words.end();
       new Permits(context, "ETCD.HISTORY").check(rangeOf(key), "read");
       const versions: Reply[] = [];
-      for (let bytes = 0; revision > Math.max(0, store.state.compacted) && bytes < PAGE_BYTES; ) {
+      for (let bytes = 0; revision > Math.max(0, store.state.compacted) && bytes < PAGE_BYTES;) {
         const found = store.before(key, revision);
         if (found === undefined || versions.length === VERSIONS_MAX) break;
         versions.push(keyValue(found, found.version === 0 ? "" : store.valueOf(found)));

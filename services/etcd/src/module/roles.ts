@@ -105,7 +105,7 @@ function permissionsOf(context: CommandContext, role: ByteString): Permission[] 
   const record = context.records(ROLES).get(role);
   if (record === undefined) throw errors.roleNotFound();
   const permissions: Permission[] = [];
-  for (const from = new Unpacker(record); !from.done; )
+  for (const from = new Unpacker(record); !from.done;)
     permissions.push({ type: PERMISSION_TYPES[from.varint()]!, key: from.sized(), end: from.sized() });
   context.meter.step(2 * permissions.length);
   return permissions;

@@ -196,7 +196,7 @@ async function readSorted(request: RangeMessage, context: Context, hold: Hold): 
 async function listOf(response: object, kept: Sorted[], { call }: Context, hold: Hold): Promise<List> {
   const parts: Uint8Array[] = [];
   let bytes = 0;
-  for (kept.reverse(); kept.length > 0; ) {
+  for (kept.reverse(); kept.length > 0;) {
     if (parts.length > 0) await call.unlessOver(setImmediate());
     const messages: object[] = [];
     let released = 0;

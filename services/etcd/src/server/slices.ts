@@ -122,7 +122,7 @@ async function countRest(context: Context, from: ByteString, end: ByteString, re
 
 async function countKeys(context: Context, from: ByteString, end: ByteString, revision: number): Promise<number> {
   let count = 0;
-  for (let next: ByteString | undefined = from; next !== undefined && next !== end; ) {
+  for (let next: ByteString | undefined = from; next !== undefined && next !== end;) {
     await nextTurn(context);
     const slice: Slice = await readSlice(context, [next, "END", end, "REVISION", revision, "COUNTONLY"], "stale");
     [count, next] = [count + slice.count, slice.next];

@@ -157,7 +157,7 @@ function converse(input: Buffer, rng: Rng): RawFrame[] {
     });
   });
   const output: Buffer[] = [];
-  for (let at = 0; at < input.length; ) {
+  for (let at = 0; at < input.length;) {
     const end = at + 1 + rng.integer(Math.max(80, input.length >> 2));
     host.send(input.subarray(at, end));
     at = end;

@@ -46,7 +46,7 @@ function serveEcho(socket: Socket, rng: Rng): TestHost {
   socket
     .on("error", () => {})
     .on("data", (bytes: Buffer) => {
-      for (let at = 0; at < bytes.length; ) {
+      for (let at = 0; at < bytes.length;) {
         const end = at + 1 + rng.integer(rng.pick([1, 10, 300, 20_000]));
         host.send(bytes.subarray(at, end));
         if (rng.chance(0.1)) flush();

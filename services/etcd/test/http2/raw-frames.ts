@@ -63,7 +63,7 @@ export interface RawFrame {
 /** Returns the complete frames. */
 export function framesIn(bytes: Buffer): RawFrame[] {
   const frames: RawFrame[] = [];
-  for (let at = 0; at + 9 <= bytes.length; ) {
+  for (let at = 0; at + 9 <= bytes.length;) {
     const end = at + 9 + bytes.readUIntBE(at, 3);
     if (end > bytes.length) break;
     const payload = bytes.subarray(at + 9, end);

@@ -152,7 +152,7 @@ it("the clock of leases runs on, and leases end, while other deadlines are far b
       for (let id = 1; id <= leases; id++)
         driver.commit([["ETCD.GRANT", "2", "ID", `${id}`], ...putsOf(`${id}/`, keys, "v", "LEASE", `${id}`)]);
       driver.must("", "ETCD.GRANT 3 ID 9", "ETCD.PUT lock me LEASE 9");
-      for (const end = driver.time + 3000; driver.time < end; ) {
+      for (const end = driver.time + 3000; driver.time < end;) {
         driver.time += commitMs;
         driver.run("SET", "other", "v");
       }

@@ -23,7 +23,7 @@ const command = fc.oneof(
 
 function eventsFrom(driver: EtcdDriver, first: number): unknown[] {
   const events: unknown[] = [];
-  for (let next = first, skipped = 0; next <= driver.status("revision"); ) {
+  for (let next = first, skipped = 0; next <= driver.status("revision");) {
     const page = itemsIn(driver.read("ETCD.EVENTS", "\0", "END", "\0", "FROM", next, "SKIP", skipped, "PREVIOUS"));
     for (const [after, before] of itemsIn(page[4]).map(itemsIn))
       events.push({ after: keyValueIn(after), before: keyValueIn(before) });

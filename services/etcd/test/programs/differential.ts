@@ -296,7 +296,7 @@ class Side {
     return async (last) => {
       // etcd ignores a request for progress while the watch is behind.
       const asking = setInterval(() => stream.send({ progress_request: {} }), 5);
-      for (let isDone = result.created.canceled === true || create.start_revision > last; !isDone; ) {
+      for (let isDone = result.created.canceled === true || create.start_revision > last; !isDone;) {
         const { events = [], ...response } = await stream.next();
         result.events.push(...events);
         if (response.canceled === true) result.end = comparable("Watch", response);
@@ -335,7 +335,10 @@ class Comparison {
   async round(arbitrary: fc.Arbitrary<Json>, comparableEvents = (result: Json): Json => result): Promise<void> {
     const number = this.#rounds++;
     const sides = this.#sides;
-    const [{ compaction, requests, watches }] = await fc.sample(arbitrary, { numRuns: 1, seed: 1_000_000 * SEED + number });
+    const [{ compaction, requests, watches }] = await fc.sample(arbitrary, {
+      numRuns: 1,
+      seed: 1_000_000 * SEED + number,
+    });
     if (number % RESTART_PERIOD === RESTART_PERIOD - 1) await this.#restart(number);
     this.#present = await this.#compare("the revision", (side) => side.begin(number));
     const creations: Json[] = withRevision([...watches, EVERYTHING], this.#present);

@@ -124,7 +124,7 @@ export class Relayer {
 
   /** Relays messages until `signal` is aborted. Never rejects. */
   async run(signal: AbortSignal): Promise<void> {
-    for (let failedMs = 0; !signal.aborted; ) {
+    for (let failedMs = 0; !signal.aborted;) {
       let waitMs: number;
       try {
         waitMs = (await this.round()) ? 0 : POLL_MS;
@@ -168,7 +168,7 @@ export class Relayer {
     const { chain } = this.#source;
     const target = this.#target;
     const { now } = this.#options;
-    for (let seen = ""; ; ) {
+    for (let seen = ""; ;) {
       const { term, time, trustSeconds } = await target.trust();
       Object.assign(this.progress, { term, expiresAt: time + trustSeconds });
       if (seen === `${term} ${time}`) break;

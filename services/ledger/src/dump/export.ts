@@ -29,7 +29,7 @@ const linesOf = (values: readonly unknown[]): string => values.map((value) => `$
 async function writeState(source: Source, block: number, write: Write, progress: Progress): Promise<void> {
   let end = "";
   let comma = "";
-  for (let page: StatePage | undefined; page?.next !== null; ) {
+  for (let page: StatePage | undefined; page?.next !== null;) {
     page = (await source.request("quorate_getState", quantity(block), page?.next)) as StatePage;
     let text = "";
     for (const { address, nonce, balance = "0x0", code, storage } of page.accounts) {

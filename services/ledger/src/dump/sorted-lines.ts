@@ -68,7 +68,7 @@ export class SortedLines {
 
   *#read(start: number, end: number): Generator<string> {
     const piece = Buffer.allocUnsafe(PIECE_BYTES);
-    for (let at = start, rest = ""; at < end; ) {
+    for (let at = start, rest = ""; at < end;) {
       const length = readSync(this.#file, piece, 0, Math.min(PIECE_BYTES, end - at), at);
       const lines = (rest + piece.toString("latin1", 0, length)).split("\n");
       [at, rest] = [at + length, lines.pop()!];

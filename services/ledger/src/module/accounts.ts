@@ -135,7 +135,7 @@ export function applyChanges(
  * a transaction has changed.
  */
 export function removeOldValues(ledger: Ledger, place: ByteString): void {
-  for (const keys = new Unpacker(ledger.get(changedKeysKey(place))); !keys.done; )
+  for (const keys = new Unpacker(ledger.get(changedKeysKey(place))); !keys.done;)
     ledger.set(oldValueKey(keys.sized(), place), "");
   ledger.set(changedKeysKey(place), "");
 }

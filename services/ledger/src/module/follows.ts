@@ -65,7 +65,7 @@ interface Follow {
 
 function unpackFollows(record: ByteString): Follow[] {
   const follows: Follow[] = [];
-  for (const from = new Unpacker(record); !from.done; ) {
+  for (const from = new Unpacker(record); !from.done;) {
     const topic = from.sized();
     const stream = from.sized();
     const owner = unpackOwner(from);

@@ -100,7 +100,7 @@ export function unpark(ledger: Ledger, key: ByteString): void {
 /** Returns the members and users that have sent a parked transaction again after it was parked. */
 function repeatersOf(ledger: Ledger, key: ByteString): readonly Sender[] {
   const repeaters: Sender[] = [];
-  for (const from = new Unpacker(ledger.get(repeatersKey(key))); !from.done; )
+  for (const from = new Unpacker(ledger.get(repeatersKey(key))); !from.done;)
     repeaters.push({ author: from.varint() - 1, owner: unpackOwner(from) });
   return repeaters;
 }

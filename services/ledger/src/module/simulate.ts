@@ -146,7 +146,7 @@ export class Simulation {
   accessList(): object {
     const sizeOf = (list: Transaction["accessList"]) => list.reduce((sum, { slots }) => sum + 1 + slots.length, 0);
     const { block, state } = this.#scene;
-    for (let used = this.transaction.accessList, size = -1; ; ) {
+    for (let used = this.transaction.accessList, size = -1; ;) {
       const prestate = new Prestate(state, new Output(this.#ledger));
       const warm = new Set([this.from, this.transaction.to, block.coinbase]);
       const enter = ({ type, to }: TracedCall): void => void (type.startsWith("CREATE") && warm.add(to));

@@ -110,7 +110,7 @@ export class Caller {
   async #readParts(words: readonly Uint8Array[], first: Reply): Promise<string> {
     let text = "";
     try {
-      for (let reply = first; ; ) {
+      for (let reply = first; ;) {
         const [part = "", cursor] = (reply.kind === "array" ? reply.items : [reply]).map(textIn);
         text += part;
         this.#memory.hold(part.length);

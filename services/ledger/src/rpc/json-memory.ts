@@ -6,6 +6,6 @@ export const VALUE_BYTES = 64;
 /** Counts the values of a JSON text by the comma or opening bracket that precedes each one. */
 export function countValues(text: string): number {
   let values = 0;
-  for (const marks = /[,[{]/g; marks.test(text); ) values++;
+  for (const marks = /[,[{]/g; marks.test(text);) values++;
   return values;
 }

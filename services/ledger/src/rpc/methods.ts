@@ -132,7 +132,7 @@ async function sendAndWait(context: MethodContext, inTurn: InTurn, raw: unknown,
   const endsAt = performance.now() + waitMs;
   const hash = await send(context, raw);
   const { blocks, caller } = context;
-  for (let seen: number | undefined; ; ) {
+  for (let seen: number | undefined; ;) {
     const receipt = await inTurn(() => caller.queryLocally("eth_getTransactionReceipt", [hash]));
     if (receipt !== "null") return receipt;
     const leftMs = endsAt - performance.now();

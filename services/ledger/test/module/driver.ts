@@ -39,7 +39,7 @@ export class LedgerDriver extends Driver {
   // biome-ignore lint/suspicious/noExplicitAny: JSON
   rpc(method: string, ...parameters: readonly unknown[]): any {
     const words = ["ETH.QUERY", method, JSON.stringify(parameters)];
-    for (let text = "", cursor: string[] = []; ; ) {
+    for (let text = "", cursor: string[] = []; ;) {
       const reply = this.query([...words, ...cursor]);
       if (!("kind" in reply)) throw new Error("a deadline has passed");
       if (reply.kind === "bulk") return JSON.parse(text + reply.value);

@@ -16,7 +16,7 @@ const SLOTS = [0n, 1n, 0x100n, 0x1ffn, 0x10000n, 2n ** 248n, 2n ** 256n - 1n];
 
 function stateAt(ledger: LedgerDriver, block: unknown): Readonly<Record<string, string>> {
   const values: Record<string, string> = {};
-  for (let page: StatePage | undefined; page?.next !== null; ) {
+  for (let page: StatePage | undefined; page?.next !== null;) {
     page = ledger.rpc("quorate_getState", block, page?.next) as StatePage;
     for (const { address, storage, ...fields } of page.accounts)
       for (const [name, value] of Object.entries({ ...fields, ...storage })) values[`${address} ${name}`] = value;

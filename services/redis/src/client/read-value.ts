@@ -114,7 +114,7 @@ async function* readGroup(
 /** Yields all entries that XRANGE or XPENDING returns, reading them page by page. */
 async function* pages(source: RespClient, command: readonly ByteString[]): AsyncGenerator<readonly RespReply[]> {
   const count = command[0] === "XRANGE" ? ["COUNT", String(PAGE)] : [String(PAGE)];
-  for (let from = "-"; ; ) {
+  for (let from = "-"; ;) {
     const page = itemsOf(await source.run(...command, from, "+", ...count)).map(itemsOf);
     yield* page;
     if (page.length < PAGE) return;

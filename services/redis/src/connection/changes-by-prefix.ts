@@ -54,7 +54,7 @@ export class ChangesByPrefix {
 /** Returns the position of the first change whose key passes a test. All later keys must pass it too. */
 function firstWith(sorted: readonly KeyChange[], passes: (key: ByteString) => boolean): number {
   let low = 0;
-  for (let high = sorted.length; low < high; ) {
+  for (let high = sorted.length; low < high;) {
     const middle = (low + high) >>> 1;
     if (passes(sorted[middle]!.key)) high = middle;
     else low = middle + 1;

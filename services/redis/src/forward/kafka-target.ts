@@ -128,7 +128,7 @@ export class KafkaTarget implements Target {
     const transaction = await this.#producer!.transaction();
     const sizes = messages.map((message) => Buffer.byteLength(message.value) + (message.key?.length ?? 0) + 32);
     for (let from = 0, to = 0; from < messages.length; from = to) {
-      for (let bytes = sizes[to++]!; to < messages.length && bytes + sizes[to]! <= REQUEST_BYTES; )
+      for (let bytes = sizes[to++]!; to < messages.length && bytes + sizes[to]! <= REQUEST_BYTES;)
         bytes += sizes[to++]!;
       await transaction.send({ topic: this.#topic, messages: messages.slice(from, to) });
     }

@@ -211,7 +211,7 @@ export class Follower {
   async #applyNext(stream: CommandStream): Promise<boolean> {
     const units: Unit[] = [];
     try {
-      for (let bytes = 0, count = 0; bytes < PART_BYTES && count < BATCH_COMMANDS; ) {
+      for (let bytes = 0, count = 0; bytes < PART_BYTES && count < BATCH_COMMANDS;) {
         const transaction = stream.next();
         if (transaction === undefined) break;
         const { end: offset, database } = transaction;
@@ -229,7 +229,7 @@ export class Follower {
 
   /** Writes units in as few transactions as the limits of the cluster allow. Throws at the first unit that the cluster refuses. */
   async #write(units: readonly Unit[]): Promise<void> {
-    for (let at = 0, lengthMax = Infinity; at < units.length; ) {
+    for (let at = 0, lengthMax = Infinity; at < units.length;) {
       const batch = firstUnits(units.slice(at, at + lengthMax), this.#batchCommands);
       const commands = [["SELECT", String(this.#database)], ...batch.flatMap((unit) => unit.commands)];
       const last = batch.at(-1)!;

@@ -184,7 +184,7 @@ export class PrimaryLink {
     if (length === undefined && mark === undefined) throw refusalOf(head);
     const file = new TemporaryFile();
     try {
-      for (let held = "", end = -1; end < 0; ) {
+      for (let held = "", end = -1; end < 0;) {
         held += await input.next();
         if (mark !== undefined) end = held.indexOf(mark);
         else if (file.size + held.length >= Number(length)) end = Number(length) - file.size;
@@ -245,7 +245,7 @@ class Input {
 
   /** Reads a line. It skips the empty lines with which a primary keeps the link open while it prepares the file. */
   async line(): Promise<string> {
-    for (let text = ""; ; ) {
+    for (let text = ""; ;) {
       text = (text + (await this.next())).replace(/^\n+/, "");
       const end = text.indexOf("\r\n");
       if (end < 0 && text.length > LINE_BYTES_MAX) throw refusalOf(text);

@@ -146,7 +146,7 @@ export class RdbFile {
 
   #read(position: number, length: number): ByteString {
     const bytes = Buffer.allocUnsafe(length);
-    for (let at = 0; at < length; ) {
+    for (let at = 0; at < length;) {
       const count = readSync(this.#descriptor, bytes, at, length - at, position + at);
       if (count === 0) throw new UnreadableFile(`${this.#name} has changed during the import; import a copy of it`);
       at += count;

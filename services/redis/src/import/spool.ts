@@ -33,7 +33,7 @@ export class TemporaryFile {
 
   append(text: ByteString): void {
     const bytes = Buffer.from(text, "latin1");
-    for (let at = 0; at < bytes.length; )
+    for (let at = 0; at < bytes.length;)
       at += onDisk(() => writeSync(this.descriptor, bytes, at, bytes.length - at, this.size + at));
     this.size += bytes.length;
   }

@@ -48,11 +48,11 @@ export class RdbExport {
 
   *#turns(start: (context: CommandContext) => Iterator<ByteString>): Generator<ByteString> {
     const pieces = this.#snapshot.read(start);
-    for (let isDone = false; !isDone; )
+    for (let isDone = false; !isDone;)
       yield this.#snapshot.read((context) => {
         context.databases.select(this.#database);
         const turn: ByteString[] = [];
-        for (let bytes = 0; !isDone && turn.length < TURN.pieces && bytes < TURN.bytes; ) {
+        for (let bytes = 0; !isDone && turn.length < TURN.pieces && bytes < TURN.bytes;) {
           const { done = false, value = "" } = pieces.next();
           isDone = done;
           turn.push(value);
@@ -66,7 +66,7 @@ export class RdbExport {
   *#pages({ databases, keys }: CommandContext): Generator<readonly (readonly [ByteString, KeyEntry])[]> {
     for (let database = 0; database < DATABASES; database++) {
       databases.select((this.#database = database));
-      for (let position: ByteString | undefined = ""; position !== undefined; ) {
+      for (let position: ByteString | undefined = ""; position !== undefined;) {
         const page = keys.walk(position, PAGE_KEYS);
         position = page.next;
         yield page.keys.filter(([key]) => !isBookkeeping(key));

@@ -213,7 +213,7 @@ describe("values around the size from which they get their own record", () => {
         }
         expect(new Driver({ config, store }).machine.digest).toBe(running.machine.digest);
         running.run("FLUSHALL");
-        for (running.time += 1000; running.nextDeadline !== undefined; ) running.commit([]);
+        for (running.time += 1000; running.nextDeadline !== undefined;) running.commit([]);
         expect(running.entries().filter(([name]) => "gkn".includes(name[0]!))).toEqual([]);
       }),
       { numRuns: scaled({ small: 5, all: 10, long: 100 }) },

@@ -48,7 +48,7 @@ function connect({ url }: Run): Redis {
 
 /** Retries an action until it succeeds or the timeout passes. The action must be safe to apply twice. */
 async function insist<T>(action: () => Promise<T>): Promise<T> {
-  for (const end = performance.now() + POLL.timeout; ; ) {
+  for (const end = performance.now() + POLL.timeout; ;) {
     try {
       return await action();
     } catch (error) {

@@ -95,9 +95,11 @@ describe.skipIf(!hasReference())("ACL DRYRUN compared with Redis 7.4", () => {
       ...categories.map((category) => ["~*", "&*", `+@${category}`]),
       ...["%R~*", "%W~*", "resetkeys"].map((keys) => ["+@all", keys]),
       ...[..."abcdefghijklmnopqrstuvwxyz"].map((letter) => ["+@all", `%R~${letter}*`, `%W~[^${letter}]*`]),
-      ...(await fc
-        .sample(users, { numRuns: 20, seed: SEED }))
-        .map(([all, first, others]) => [all, ...first, ...others.map((each) => `(${each.join(" ")})`)]),
+      ...(await fc.sample(users, { numRuns: 20, seed: SEED })).map(([all, first, others]) => [
+        all,
+        ...first,
+        ...others.map((each) => `(${each.join(" ")})`),
+      ]),
     ];
     const found: string[] = [];
     for (const rules of ruleSets) found.push(...(await differences(real, own, rules, lines)));

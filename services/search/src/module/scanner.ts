@@ -27,7 +27,7 @@ export class Scanner {
 
   /** Skips white space, and returns the next character without consuming it. Returns an empty string at the end. */
   peek(): string {
-    for (let code = this.text.charCodeAt(this.at); code === 32 || code === 9 || code === 10 || code === 13; )
+    for (let code = this.text.charCodeAt(this.at); code === 32 || code === 9 || code === 10 || code === 13;)
       code = this.text.charCodeAt(++this.at);
     return this.text[this.at] ?? "";
   }

@@ -21,7 +21,7 @@ export function packRules(rules: readonly AuditRule[]): ByteString {
 
 export function unpackRules(record: ByteString = ""): readonly AuditRule[] {
   const rules: AuditRule[] = [];
-  for (const from = new Unpacker(record); !from.done; ) {
+  for (const from = new Unpacker(record); !from.done;) {
     const pattern = from.sized();
     const database = from.varint() - 1;
     rules.push({ pattern, database: database < 0 ? undefined : database });

@@ -131,7 +131,7 @@ const stakeOf = (arg: ByteString): number => rangedInteger(arg, 1, STAKE_TOTAL_M
 /** Parses a command's options into their values, by lower-case name. `arities` has the number of values of each option. */
 function optionsOf(args: Arguments, arities: Readonly<Record<string, number>>): ByteMap<Arguments> {
   const options = new ByteMap<Arguments>();
-  for (let at = 0; at < args.length; ) {
+  for (let at = 0; at < args.length;) {
     const name = word(args[at++]);
     if (!Object.hasOwn(arities, name) || options.has(name) || at + arities[name]! > args.length) throw syntaxError();
     options.set(name, args.slice(at, (at += arities[name]!)));

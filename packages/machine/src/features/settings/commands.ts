@@ -174,7 +174,7 @@ export const settingCommands: BuiltInFamily = {
         { run: "SETTING.SET notify-keyspace-events DEFAULT", reply: "OK" },
       ],
       run(context, args) {
-        for (let at = 0; at < args.length; ) {
+        for (let at = 0; at < args.length;) {
           // Repeats could push a later setting out of the audit entry.
           if (args.slice(0, at).map(word).includes(word(args[at]))) throw syntaxError();
           if (at > 0) authorizeTarget(context, "SETTING.SET", args[at]!);

@@ -45,7 +45,7 @@ function unpackTimer(record: ByteString): Timer {
 }
 
 function* unpackWords(packed: ByteString): Generator<ByteString> {
-  for (const from = new Unpacker(packed); !from.done; ) yield from.sized();
+  for (const from = new Unpacker(packed); !from.done;) yield from.sized();
 }
 
 /** Sets a timer, or replaces the timer with this name. */

@@ -33,7 +33,7 @@ function readQueued(args: Arguments, position: number): { readonly words: Queued
 function queuedFrom(args: Arguments, position: number): readonly QueuedCommand[] {
   const commands: QueuedCommand[] = [];
   try {
-    for (let at = position; at < args.length; ) {
+    for (let at = position; at < args.length;) {
       const { words, next } = readQueued(args, at);
       commands.push(words);
       at = next;
@@ -66,7 +66,7 @@ function runQueued(context: KernelContext, args: Arguments): Reply {
   const first = 1 + 2 * watched;
   if (first > args.length) throw errors.watchedRevisionMissing();
   const commands: QueuedCommand[] = [];
-  for (let at = first; at < args.length; ) {
+  for (let at = first; at < args.length;) {
     const { words, next } = readQueued(args, at);
     commands.push(words);
     at = next;

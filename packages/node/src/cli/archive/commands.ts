@@ -103,7 +103,7 @@ function etcdKeys([operation = "", ...args]: Arguments, depth: number): readonly
   if (!/^TXN$/i.test(operation) || depth > ETCD_DEPTH_MAX) return [];
   const clauses: Arguments[] = [];
   // Each clause is a word, the number of its further words, and these words.
-  for (let at = /^OPERATIONS$/i.test(args[0] ?? "") ? 2 : 0; /^\d+$/.test(args[at + 1] ?? ""); ) {
+  for (let at = /^OPERATIONS$/i.test(args[0] ?? "") ? 2 : 0; /^\d+$/.test(args[at + 1] ?? "");) {
     const end = at + 2 + Number(args[at + 1]);
     if (!/^IF$/i.test(args[at]!)) clauses.push(args.slice(at + 2, end));
     at = end;

@@ -51,8 +51,7 @@ export interface Catalog {
 
 /** The end of a restore. The restored state includes the commit `index`, or all commits up to `time`. */
 export type Until =
-  | { readonly kind: "commit"; readonly index: CommitIndex }
-  | { readonly kind: "time"; readonly time: Millis };
+  { readonly kind: "commit"; readonly index: CommitIndex } | { readonly kind: "time"; readonly time: Millis };
 
 /** The error for a place or a time for which the archive has nothing. */
 export class ArchiveError extends Error {

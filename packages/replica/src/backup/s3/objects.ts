@@ -133,7 +133,7 @@ async function* partsOf(chunks: Iterable<Uint8Array> | AsyncIterable<Uint8Array>
   const part = Buffer.allocUnsafe(PART_BYTES);
   let length = 0;
   for await (const chunk of chunks) {
-    for (let at = 0; at < chunk.length; ) {
+    for (let at = 0; at < chunk.length;) {
       const piece = chunk.subarray(at, at + PART_BYTES - length);
       part.set(piece, length);
       at += piece.length;

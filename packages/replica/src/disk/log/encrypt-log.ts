@@ -42,7 +42,7 @@ function encrypted(segment: Segment, content: Buffer, identity: LogIdentity): Bu
   const copy = Buffer.alloc(segment.bytes + CIPHER_BYTES * (segment.last - segment.base));
   let end = encodeSegmentHeader(identity, segment.number).copy(copy);
   const salt = saltOf(copy);
-  for (let offset = SEGMENT_HEADER_BYTES; offset < segment.end; ) {
+  for (let offset = SEGMENT_HEADER_BYTES; offset < segment.end;) {
     const header = readEntryHeader(content, offset, segment.salt);
     const payload = header && readPayload(content, offset, segment.salt, header);
     if (header === undefined || payload === undefined)

@@ -25,13 +25,13 @@ class NodeFile implements OpenFile {
   }
 
   write(bytes: Uint8Array, position: number): void {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       done += writeSync(this.#fd, bytes, done, bytes.length - done, position + done);
     }
   }
 
   async writeLater(bytes: Uint8Array, position: number): Promise<void> {
-    for (let done = 0; done < bytes.length; ) {
+    for (let done = 0; done < bytes.length;) {
       done += (await writeAt(this.#fd, bytes, done, bytes.length - done, position + done)).bytesWritten;
     }
   }

@@ -180,7 +180,7 @@ export class Segment {
       const end = this.offsetOf(to + 1);
       const bytes = await this.#read(start, end);
       let sequence = from - 1;
-      for (let offset = 0; offset < end - start; ) {
+      for (let offset = 0; offset < end - start;) {
         const header = readEntryHeader(bytes, offset, this.salt);
         const payload = header === undefined ? undefined : readPayload(bytes, offset, this.salt, header);
         if (header?.kind === "record") sequence += 1;

@@ -197,7 +197,7 @@ export class Spares {
     const file = await files.create(this.#making);
     try {
       file.write(header, 0);
-      for (let at = header.length, unsynced = 0; at < segmentBytes; ) {
+      for (let at = header.length, unsynced = 0; at < segmentBytes;) {
         const bytes = CHUNK.subarray(0, Math.min(CHUNK.length, segmentBytes - at));
         await file.writeLater(bytes, at);
         at += bytes.length;

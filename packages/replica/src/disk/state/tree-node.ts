@@ -125,7 +125,7 @@ export class NodeBuilder {
    */
   drain(write: (firstKey: ByteString, node: Buffer) => void): void {
     const bytes = this.#bytes;
-    for (let start = 1; start < this.#end; ) {
+    for (let start = 1; start < this.#end;) {
       const left = this.#end - start;
       let end = this.#end;
       if (left >= NODE_BYTES) {

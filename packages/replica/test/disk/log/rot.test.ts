@@ -30,7 +30,7 @@ const isCorruption = (error: unknown): boolean => error instanceof StorageError 
  */
 async function scrubWhole(log: SegmentLog): Promise<number> {
   let records = 0;
-  for (let lap = false; !lap; ) {
+  for (let lap = false; !lap;) {
     const report = await log.scrub(500);
     records += report.records;
     lap = report.lap;

@@ -20,7 +20,7 @@ export function changes(context: ExerciseContext): Exercise {
   }
 
   function* watch(client: MachineClient): Step {
-    for (let cursor = 1; ; ) {
+    for (let cursor = 1; ;) {
       // As long as other clients are busy, further changes can follow.
       const isLast = context.closing && !context.busy;
       client.switchReplica();
@@ -65,7 +65,7 @@ export function changes(context: ExerciseContext): Exercise {
 
   function check({ fail, query }: ExerciseEnd): void {
     const [first, last] = listOf(query("CHANGES.RANGE")) as readonly [number, number];
-    for (let cursor = first; cursor <= last; ) {
+    for (let cursor = first; cursor <= last;) {
       const reply = query("CHANGES.READ", cursor, "COUNT", 1_000);
       if (errorCode(reply) !== undefined) {
         fail(`the change log has ${first} to ${last}, but reading from ${cursor} fails: ${replyValue(reply)}`);

@@ -232,7 +232,7 @@ class HandOver implements Exercise {
 
   *#work(client: MachineClient): Step {
     const { recovery, setUp } = this.#program;
-    for (let isReady = setUp === undefined; !isReady; )
+    for (let isReady = setUp === undefined; !isReady;)
       isReady = (yield* client.command(setUp!.words, { expects: setUp!.expects })).kind === "reply";
     const worker: Worker = { name: this.#newWorker(), isUncertain: false };
     for (;;) {
@@ -294,7 +294,7 @@ class HandOver implements Exercise {
    */
   *#endWorkers(client: MachineClient): Step {
     while (!this.#context.closing || this.#context.busy) yield* client.sleep(PAUSE_MS);
-    for (let sent = 0; this.#working > 0; ) {
+    for (let sent = 0; this.#working > 0;) {
       // An element may be in a reply that no worker got.
       if (sent >= WORKERS + this.#tally["lost replies"]) {
         yield* client.sleep(PAUSE_MS);

@@ -77,7 +77,7 @@ class LightClient {
   #accepts(receipt: Receipt): boolean {
     const steps = this.#verifier.verify(encodeReceipt(receipt));
     try {
-      for (let step = steps.next(); step.done !== true; ) step = steps.next(perform(step.value));
+      for (let step = steps.next(); step.done !== true;) step = steps.next(perform(step.value));
       return true;
     } catch (error) {
       if (error instanceof ProofError) return false;

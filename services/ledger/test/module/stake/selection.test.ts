@@ -94,7 +94,9 @@ it("a candidate that stays away from a draw gives up its own seat, and changes n
 const UNEQUAL = fc.array(fc.oneof(fc.bigInt(1n, 1000n), fc.bigInt(1n, 10n ** 6n)), { minLength: 4, maxLength: 9 });
 const TOTAL = BigInt(STAKE_TOTAL);
 
-async function forStakes(check: (seats: (Weighted & { stake: number })[], shareOf: (weight: bigint) => number) => void) {
+async function forStakes(
+  check: (seats: (Weighted & { stake: number })[], shareOf: (weight: bigint) => number) => void,
+) {
   await fc.assert(
     fc.property(fc.oneof(WEIGHTS, UNEQUAL), (weights) => {
       const stakes = stakesOf(weighted(weights));

@@ -48,7 +48,7 @@ interface Operation extends Field {
 function parseOperations(context: CommandContext, args: Arguments): readonly Operation[] {
   const operations: Operation[] = [];
   let overflow: Overflow = "wrap";
-  for (let at = 0; at < args.length; ) {
+  for (let at = 0; at < args.length;) {
     const name = word(args[at]);
     const left = args.length - at - 1;
     if (name === "overflow" && left >= 1) {

@@ -136,12 +136,7 @@ interface SearchOptions {
 }
 
 type SearchName =
-  | "GEORADIUS"
-  | "GEORADIUS_RO"
-  | "GEORADIUSBYMEMBER"
-  | "GEORADIUSBYMEMBER_RO"
-  | "GEOSEARCH"
-  | "GEOSEARCHSTORE";
+  "GEORADIUS" | "GEORADIUS_RO" | "GEORADIUSBYMEMBER" | "GEORADIUSBYMEMBER_RO" | "GEOSEARCH" | "GEOSEARCHSTORE";
 
 /**
  * Parses the optional arguments of a geo search command, such as GEORADIUS or GEOSEARCH. `given` holds the settings that the

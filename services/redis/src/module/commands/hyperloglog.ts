@@ -116,7 +116,7 @@ function packDense(registers: Uint8Array): ByteString {
 /** Encodes the registers in the sparse encoding. Returns undefined if they do not fit into that encoding. */
 function packSparse(registers: Uint8Array): ByteString | undefined {
   let text = "";
-  for (let index = 0; index < REGISTERS; ) {
+  for (let index = 0; index < REGISTERS;) {
     const value = registers[index]!;
     let end = index + 1;
     while (end < REGISTERS && registers[end] === value && (value === 0 || end - index < SPARSE_RUN_MAX)) end++;

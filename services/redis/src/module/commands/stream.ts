@@ -428,7 +428,7 @@ function pendingPrefix(group: Group, consumer?: Consumer): ByteString {
 
 function unpackEntry(id: StreamId, record: ByteString, meter: Meter): Entry {
   const words: ByteString[] = [];
-  for (const unpacker = new Unpacker(record); !unpacker.done; ) {
+  for (const unpacker = new Unpacker(record); !unpacker.done;) {
     meter.unpack();
     words.push(unpacker.sized());
   }

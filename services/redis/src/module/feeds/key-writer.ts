@@ -208,7 +208,7 @@ export class KeyWriter {
       if (at !== 0) this.write("HPEXPIREAT", [this.#unixTime(at), "FIELDS", "1", memberOf(key)]);
     } else {
       const args = [formatId(key)];
-      for (const fields = new Unpacker(value); !fields.done; ) args.push(fields.sized());
+      for (const fields = new Unpacker(value); !fields.done;) args.push(fields.sized());
       this.write("XADD", args);
     }
   }

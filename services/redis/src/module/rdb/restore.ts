@@ -8,8 +8,7 @@ import { DumpReader } from "./reader.ts";
 import { unsealed, versionOfDump } from "./seal.ts";
 
 type Restored =
-  | Extract<Part, { readonly value: ByteString }>
-  | { readonly kind: "collection"; readonly value: Collection };
+  Extract<Part, { readonly value: ByteString }> | { readonly kind: "collection"; readonly value: Collection };
 
 /** Decodes a dump into a string, the text of a JSON document, or a new collection. */
 export function restoreValue(context: CommandContext, dump: ByteString): Restored {

@@ -67,7 +67,7 @@ const prefixOf = ({ replica, series }: Share): ByteString => `o${varint(replica)
 
 export function readShares(context: CommandContext): Share[] {
   const shares: Share[] = [];
-  for (const from = new Unpacker(context.records(RECORDS).get(SHARES) ?? ""); !from.done; ) {
+  for (const from = new Unpacker(context.records(RECORDS).get(SHARES) ?? ""); !from.done;) {
     context.meter.unpack(5);
     const replica = from.varint();
     const series = from.sized();

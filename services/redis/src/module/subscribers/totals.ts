@@ -55,7 +55,7 @@ export const numberIn = (record: ByteString | undefined): number =>
 /** Returns the numbers of a record, or none if it does not exist. */
 function numbersIn(record: ByteString | undefined): number[] {
   const numbers: number[] = [];
-  for (const from = new Unpacker(record ?? ""); !from.done; ) numbers.push(from.varint());
+  for (const from = new Unpacker(record ?? ""); !from.done;) numbers.push(from.varint());
   return numbers;
 }
 
@@ -139,7 +139,7 @@ export function* recordsAfter(
   limit: number,
 ): Generator<readonly [rest: ByteString, record: ByteString], void> {
   const to = endOf(prefix);
-  for (let from = prefix; ; ) {
+  for (let from = prefix; ;) {
     const page = records.range({ from, to, limit });
     for (const [key, record] of page) yield [key.slice(prefix.length), record];
     if (page.length < limit) return;

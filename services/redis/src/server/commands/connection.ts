@@ -257,7 +257,7 @@ function parseHello(args: readonly ByteString[]): HelloOptions | Reply {
   if (!/^-?\d{1,18}$/.test(version)) return error("ERR Protocol version is not an integer or out of range");
   if (version !== "2" && version !== "3") return error("NOPROTO unsupported protocol version");
   let parsed: HelloOptions = { protocol: version === "3" ? 3 : 2 };
-  for (let at = 0; at < options.length; ) {
+  for (let at = 0; at < options.length;) {
     const [option, first, second] = options.slice(at, at + 3);
     const word = option!.toLowerCase();
     if (word === "auth" && first !== undefined && second !== undefined) {

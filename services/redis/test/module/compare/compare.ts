@@ -152,7 +152,7 @@ function agreeOnAll(queued: readonly Words[], ours: Wire, theirs: Wire): boolean
 async function shrink(sides: Sides, batch: readonly Words[]): Promise<readonly Words[]> {
   let best = batch;
   for (let size = Math.ceil(best.length / 2); size >= 1; size = size === 1 ? 0 : Math.ceil(size / 2)) {
-    for (let start = 0; start < best.length - 1; ) {
+    for (let start = 0; start < best.length - 1;) {
       const shorter = best.filter((_, at) => at < start || at >= Math.min(start + size, best.length - 1));
       const difference = await firstDifference(sides, shorter);
       if (difference === undefined) start += size;

@@ -38,7 +38,7 @@ function scanSlice(
     index.status = { ...index.status, unscanned };
     return steps;
   };
-  for (let position = index.status.unscanned!, isFirst = true; ; ) {
+  for (let position = index.status.unscanned!, isFirst = true; ;) {
     const page = index.context.keys.walk(position, SCANNED_KEYS);
     steps += KEY_STEPS * SCANNED_KEYS;
     for (const [key, entry] of page.keys) {

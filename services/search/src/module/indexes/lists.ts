@@ -199,7 +199,7 @@ export class Lists {
 function seek(ids: Ids, start: number, id: number): number {
   let at = start;
   for (let stride = 1; at < ids.length && ids[at]! < id; at += stride)
-    for (stride = 1; at + 2 * stride < ids.length && ids[at + 2 * stride]! < id; ) stride *= 2;
+    for (stride = 1; at + 2 * stride < ids.length && ids[at + 2 * stride]! < id;) stride *= 2;
   return at;
 }
 

@@ -322,7 +322,7 @@ const packEntries = (lists: Entries["lists"]): ByteString =>
  */
 function unpackEntries(record: ByteString): ByteMap<ByteString | undefined> {
   const lists = new ByteMap<ByteString | undefined>();
-  for (const from = new Unpacker(record); !from.done; ) {
+  for (const from = new Unpacker(record); !from.done;) {
     const name = from.sized();
     const kept = from.sized();
     lists.set(name, kept === "" ? undefined : kept.slice(1));

@@ -77,7 +77,7 @@ function readMember(from: Scanner, pattern: RegExp): Selector {
   const start = from.at;
   const name = from.match(pattern) ?? from.fail("<name>");
   // JSON.SET stores the name, and a document must be UTF-8.
-  for (let at = 0; at < name.length; ) at += widthAt(name, at) || from.fail("<UTF-8>", start + at);
+  for (let at = 0; at < name.length;) at += widthAt(name, at) || from.fail("<UTF-8>", start + at);
   return { kind: "name", name };
 }
 

@@ -40,7 +40,7 @@ export function parseJson(text: ByteString, steps: Steps): Json {
   const from = new Scanner(text, GRAMMAR);
   const root: Json[] = [];
   const outer: Container[] = [];
-  for (let open: Container = root; ; ) {
+  for (let open: Container = root; ;) {
     const name = Array.isArray(open) ? "" : readName(from, steps);
     const value = beginValue(from, steps);
     if (Array.isArray(open)) open.push(value);
@@ -107,7 +107,7 @@ export function readString(from: Scanner, steps?: Steps): ByteString {
   const { text } = from;
   const quote = text.charCodeAt(from.at);
   let pieces: TextBuilder | undefined;
-  for (let start = from.at + 1, at = start; ; ) {
+  for (let start = from.at + 1, at = start; ;) {
     const code = text.charCodeAt(at);
     if (code === quote) {
       from.at = at + 1;

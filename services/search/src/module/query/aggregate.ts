@@ -63,7 +63,7 @@ class Aggregation {
   run(args: Arguments): Reply {
     const pipeline: (() => void)[] = [];
     let addsScores = false;
-    for (const options = new Options(args, 2); !options.isDone; ) {
+    for (const options = new Options(args, 2); !options.isDone;) {
       if (options.take("ADDSCORES")) addsScores = true;
       else if (!this.#request.readOption(options)) pipeline.push(this.#readStep(options));
     }
@@ -98,7 +98,7 @@ class Aggregation {
     if (step === "GROUPBY") return this.#readGroups(options);
     if (step === "SORTBY") {
       const orders: Order[] = [];
-      for (const group = options.group(); !group.isDone; )
+      for (const group = options.group(); !group.isDone;)
         orders.push({ name: propertyIn(group), isDescending: group.takeOne(["ASC", "DESC"]) === "DESC" });
       const count = (options.take("MAX") && options.integer(0, COUNT_MAX)) || COUNT_MAX;
       options.take("WITHCOUNT");
@@ -123,7 +123,7 @@ class Aggregation {
 
   #readGroups(options: Options): () => void {
     const names: ByteString[] = [];
-    for (const group = options.group(); !group.isDone; ) names.push(propertyIn(group));
+    for (const group = options.group(); !group.isDone;) names.push(propertyIn(group));
     const reducers: (readonly [ByteString, Reducer])[] = [];
     while (options.take("REDUCE")) {
       this.#view.steps.step(8);

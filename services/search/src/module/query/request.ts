@@ -42,7 +42,7 @@ export class Request {
     const { settings } = this;
     this.view.steps.step(12);
     if (options.take("PARAMS")) {
-      for (const pairs = options.group(); !pairs.isDone; )
+      for (const pairs = options.group(); !pairs.isDone;)
         settings.parameters.set(pairs.text("<name>"), pairs.text("<value>"));
     } else if (options.take("DIALECT")) settings.dialect = options.integer(1, 4);
     else if (options.take("VERBATIM")) settings.isVerbatim = true;

@@ -76,7 +76,7 @@ class Search {
   constructor(context: CommandContext, command: string, args: Arguments) {
     this.#view = new IndexView(context, command, args[0]!);
     this.#request = new Request(this.#view);
-    for (const options = new Options(args, 2); !options.isDone; )
+    for (const options = new Options(args, 2); !options.isDone;)
       if (!this.#request.readOption(options) && !this.#highlighter.readOption(options)) this.#readOption(options);
     const forbidding = this.#view.schema.flags.find((flag) => flag === "NOHL" || flag === "NOOFFSETS");
     if (this.#highlighter.isUsed && forbidding !== undefined) throw errors.noHighlights(forbidding);

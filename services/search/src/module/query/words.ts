@@ -97,7 +97,7 @@ export function matchText(node: TextNode, view: IndexView, scorer: Scorer): Hits
 /** Returns the nodes of a query tree that search for a word or a pattern, except for those under a negation. */
 export function textNodesOf(root: Node): TextNode[] {
   const found: TextNode[] = [];
-  for (const waiting = [root]; waiting.length > 0; ) {
+  for (const waiting = [root]; waiting.length > 0;) {
     const node = waiting.pop()!;
     if (node.kind === "word" || node.kind === "pattern") found.push(node);
     else if (node.kind !== "not") for (const part of partsOf(node)) waiting.push(part);
@@ -115,7 +115,7 @@ function positionsOf(nodes: readonly TextNode[], ids: Ids, view: IndexView): Map
         view.steps.step(6 + ((entry.end - entry.start) >>> 2));
         const found = positions.get(entry.id) ?? [];
         positions.set(entry.id, found);
-        for (entry.number(); entry.start < entry.end; ) {
+        for (entry.number(); entry.start < entry.end;) {
           const weight = weights[entry.number()]!;
           const position = entry.number();
           if (weight >= 0) found.push(position);

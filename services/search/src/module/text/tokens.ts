@@ -38,7 +38,7 @@ export function tokensOf(text: ByteString, language: Language, steps: Steps): To
     tokens.push({ term: termOf(text.slice(start, end)), start, end });
   };
   let start = 0;
-  for (let at = 0; at < text.length; ) {
+  for (let at = 0; at < text.length;) {
     const width = widthAt(text, at);
     const point = pointAt(text, at, width);
     const isEscape = point === BACKSLASH && text.charCodeAt(at + 1) < 0x80 && isSeparator(text.charCodeAt(at + 1));
