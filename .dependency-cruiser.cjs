@@ -185,7 +185,7 @@ module.exports = {
     {
       name: "no-orphans",
       severity: "error",
-      from: { orphan: true, pathNot: "(\\.test|\\.d|bin|index)\\.ts$" },
+      from: { orphan: true, pathNot: "(\\.test|\\.d|bin|index)\\.m?ts$" },
       to: {},
     },
   ],

@@ -67,8 +67,8 @@ export function instrument(source: string, options: InstrumentOptions): Instrume
     sourcemap: "external",
     target: "node26",
     // Wrapping a part of `a?.b.join()` in a price function would break the optional chain, so the compiler expands it into
-    // explicit tests. A `using` declaration hides a handler of exceptions, which the rewriter must see.
-    supported: { "optional-chain": false, using: false },
+    // explicit tests.
+    supported: { "optional-chain": false },
   });
   const program = parse(plain.code, { ecmaVersion: "latest", sourceType: "module" });
   const refusals: string[] = [];
