@@ -37,29 +37,26 @@ function byName<Price>(rows: readonly (readonly [names: string, price: Price])[]
 }
 
 const REPLACED =
-  "concat copyWithin exec fill flat flatMap includes indexOf join lastIndexOf match matchAll replace replaceAll slice sort splice split test toSorted";
+  "concat copyWithin exec fill flat flatMap includes indexOf join lastIndexOf match matchAll replace replaceAll setFloat16 setFloat32 setFloat64 slice sort splice split test toSorted";
 
 export const METHODS: ReadonlyMap<string, MethodPrice> = byName<MethodPrice>([
-  ["at charAt charCodeAt clear codePointAt next pop return take throw valueOf", {}],
+  ["at charAt charCodeAt clear codePointAt next pop return throw valueOf", {}],
   ["bind entries keys subarray substring values", { bytes: 96 }],
   ["every find findIndex findLast findLastIndex forEach reduce reduceRight some", { hasCallback: true }],
   ["delete get has", { first: ["key"] }],
   ["endsWith startsWith", { first: ["read"] }],
-  ["drop toArray", { receiver: "stepped" }],
   ["add getOrInsert getOrInsertComputed", { receiver: "grown", first: ["key"] }],
   ["set", { receiver: "grown", first: ["key", "moved"] }],
-  [
-    "difference intersection isDisjointFrom isSubsetOf isSupersetOf symmetricDifference union",
-    { receiver: "combined", first: ["combined"] },
-  ],
-  ["resize transfer transferToFixedLength", { receiver: "fixedSize" }],
+  ["difference intersection isDisjointFrom isSubsetOf isSupersetOf symmetricDifference union", { receiver: "own" }],
+  ["drop resize take toArray transfer transferToFixedLength", { receiver: "own" }],
   ["toBase64 toHex", { receiver: "read", result: "made" }],
   ["encodeInto setFromBase64 setFromHex", { first: ["passed"] }],
   ["push", { bytesForEach: 20 }],
   ["shift", { receiver: "moved" }],
   ["unshift", { receiver: "moved", bytesForEach: 20 }],
   ["reverse search trim trimEnd trimStart", { receiver: "read", bytes: 32 }],
-  ["map toReversed toSpliced with", { receiver: "copied" }],
+  ["map", { receiver: "mapped" }],
+  ["toReversed toSpliced with", { receiver: "copied" }],
   ["filter", { receiver: "filtered" }],
   ["toLowerCase toUpperCase", { receiver: "recased" }],
   ["padEnd padStart repeat", { result: "made" }],

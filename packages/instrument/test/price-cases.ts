@@ -1,6 +1,6 @@
 // The worst known input of each price. A case has the text of an input, and of an expression that is counted. The expression gets the
 // input as `x`, and the number of its run as `i`. An input with `\u` has characters that take two bytes.
-import { ELEMENT_BYTES } from "../src/table.ts";
+import { ELEMENT_BYTES, METHODS } from "../src/table.ts";
 
 export type PriceCase = readonly [input: string, expression: string];
 
@@ -36,6 +36,9 @@ const repeatedKeys = (count: number): string => `{
   const fieldsOf = (object) => [0, 0.5].flatMap((value) => keysOf(object).map((key) => '"' + key + '":' + value));
   return { runs: 0, text: "[" + Array.from({ length: ${Math.ceil(1000 / count)} }, (_, object) => "{" + fieldsOf(object) + "}") + "]" };
 }`;
+
+/** The methods that throw on a built-in object, and so run only on an object of the module. */
+const GUARDED = [...METHODS].flatMap(([name, { receiver }]) => (receiver === "own" ? name : []));
 
 const OPERATORS = [
   ...on([TEXT, WIDE], "x + i", `\`\${x}\${i}\``, `String.raw\`\${x}\${i}\``, "x.concat(i)", "[...x]"),
@@ -262,6 +265,27 @@ const CONSTANT = [
   ...on(OBJECT, ...words("Boolean(x) ArrayBuffer.isView(x) Object.hasOwn(x,'k1') Object.getPrototypeOf(x) Symbol()")),
 ];
 
-export const PRICE_CASES: readonly PriceCase[] = [OPERATORS, BIG_INTEGERS, TEXTS, LISTS, COLLECTIONS, CONSTANT].flat();
+const BUFFERS_AND_GUARDS = [
+  ...on(BYTES, "x.toHex()", "x.toBase64()"),
+  ...on(
+    `[${BYTES}, ${TEXT}]`,
+    "x[0].setFromHex(x[1])",
+    "x[0].setFromBase64(x[1])",
+    "new TextEncoder().encodeInto(x[1], x[0])",
+  ),
+  ...on("new DataView(new ArrayBuffer(8))", ...[16, 32, 64].map((bits) => `x.setFloat${bits}(0, NaN)`)),
+  ...on("new Map()", "x.getOrInsert(i, i)", "x.getOrInsertComputed(i, (key) => key)"),
+  ...GUARDED.flatMap((name) => on(`({ ${name}() {} })`, `x.${name}()`)),
+];
+
+export const PRICE_CASES: readonly PriceCase[] = [
+  BUFFERS_AND_GUARDS,
+  OPERATORS,
+  BIG_INTEGERS,
+  TEXTS,
+  LISTS,
+  COLLECTIONS,
+  CONSTANT,
+].flat();
 
 export const sourceOf = ([, expression]: PriceCase): string => `(x, i) => ${expression}`;
