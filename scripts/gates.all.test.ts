@@ -56,14 +56,12 @@ it(".ci/run names only paths that exist, because Vitest ignores a filter without
 describe("the tests of the servers and the cluster with each protocol", () => {
   const files = TESTS.filter((path) => /^packages\/server\/|cluster\/protocols/.test(path));
 
-  it("run on the oldest Node.js", () => {
+  it("run on the machine's Node.js", () => {
     expect(files.filter((path) => partOf(ROOT, path) !== "small")).toEqual([]);
   });
 
-  it.each([24, 26])("run on Node.js %i", (version) => {
-    const sections = read(".ci/run").split(/^use_node /m);
-    const steps = sections.filter((section) => section.startsWith(`${version}\n`)).join("");
-    const filters = [...steps.matchAll(/^run test(?: (.+))?$/gm)].flatMap(
+  it("run on an early release of Node.js", () => {
+    const filters = [...read(".ci/run").matchAll(/^PATH=\$programs:\$PATH run test(?: (.+))?$/gm)].flatMap(
       ([, paths]) => paths?.split(" ") ?? firstCheckOf(ROOT),
     );
     expect(files.filter((path) => !filters.some((start) => path.startsWith(start)))).toEqual([]);

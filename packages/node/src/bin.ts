@@ -1,7 +1,14 @@
 #!/usr/bin/env node
 // The `quorate` command: connects `cli/` to the process.
 import { fileURLToPath } from "node:url";
+import { EXIT } from "./cli/base/exit-code.ts";
 import type { HostEvent } from "./cli/base/io.ts";
+
+// An older version would fail with an obscure error while it loads the program.
+if (Number.parseInt(process.versions.node, 10) < 26) {
+  console.error(`quorate: Node.js ${process.versions.node} is too old: install 26 or newer`);
+  process.exit(EXIT.configuration);
+}
 
 // The command runs as a bundle. Node.js reads a file's source map only if this setting is on when it loads the file.
 process.setSourceMapsEnabled(true);

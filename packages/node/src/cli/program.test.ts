@@ -70,6 +70,11 @@ describe("a wrong command line", () => {
     if (!argv.includes("--json")) expect(stdout).toBe("");
   });
 
+  it("an excess argument is not printed, because it may be a secret", async () => {
+    const { stderr } = await run("status", "--token=", "SECRET");
+    expect([stderr.includes("too many arguments"), stderr.includes("SECRET")]).toEqual([true, false]);
+  });
+
   it("without a verb exits 2 with the help on standard error", async () => {
     expect(await run()).toEqual({ code: EXIT.usage, stdout: "", stderr: (await run("--help")).stdout });
   });

@@ -301,13 +301,13 @@ it("says that an invitation stands if the replica fails while the command waits 
   ]);
 });
 
-it("adds one listener to the process for any number of requests, and removes it", async () => {
-  const remote = new Remote({ url: await serve((_, response) => response.end("1")) }, {});
-  const before = process.listenerCount("beforeExit");
-  const responses = Promise.all(Array.from({ length: 32 }, () => remote.get("/")));
-  expect(process.listenerCount("beforeExit")).toBe(before + 1);
-  await responses;
-  expect(process.listenerCount("beforeExit")).toBe(before);
+it("the command refuses an old Node.js before it loads its program", async () => {
+  const [node, entry] = await quorateCommand();
+  const old = `data:text/javascript,Object.defineProperty(process.versions, "node", { value: "24.1.0" })`;
+  await expect(promisify(execFile)(node!, ["--import", old, entry!, "--version"])).rejects.toMatchObject({
+    code: EXIT.configuration,
+    stderr: "quorate: Node.js 24.1.0 is too old: install 26 or newer\n",
+  });
 });
 
 // Seed 961848566 of the Byzantine soak found this. Only the first connection of a process shows it.

@@ -189,7 +189,9 @@ it("a short message, and the start of the next one, do not keep the buffer of a 
   const [long, short] = [2 ** 20, 10].map((length) => framed(Buffer.alloc(length)));
   const [, second] = splitter.push(Buffer.concat([long!, short!, short!.subarray(0, 1)]));
   const [third] = splitter.push(short!.subarray(1));
-  for (const message of [second!, third!]) expect(message.buffer.byteLength).toBeLessThanOrEqual(Buffer.poolSize);
+  // Node.js pads its pool for alignment, so it is larger than `Buffer.poolSize`.
+  const poolBytes = Buffer.allocUnsafe(1).buffer.byteLength;
+  for (const message of [second!, third!]) expect(message.buffer.byteLength).toBeLessThanOrEqual(poolBytes);
 });
 
 /** Starts a server that requires clients to sign in, with a client that is signed in as root. */
