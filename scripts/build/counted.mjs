@@ -94,10 +94,11 @@ function versionOfTool() {
 
 /**
  * Loads the tool that inserts the work counters into source code. The tool is written in TypeScript, which this script cannot
- * load directly, so it is bundled first. The npm packages that it imports stay outside the bundle.
+ * load directly, so it is bundled first. The bundle includes its libraries, because `require` fails for an ES module
+ * that the program is importing at the same time.
  */
 function loadTool() {
-  const options = { bundle: true, format: "cjs", platform: "node", packages: "external", write: false };
+  const options = { bundle: true, format: "cjs", platform: "node", external: ["esbuild"], write: false };
   const entryPoints = [join(TOOL, "src/instrument.ts")];
   kept("tool.cjs", toolVersion, () => require("esbuild").buildSync({ ...options, entryPoints }).outputFiles[0].text);
   return require(join(TOOL, ".run/tool.cjs"));

@@ -24,6 +24,7 @@ export function findKeptState(program: Program, found: (node: Node, name: string
       if (isTemporary || (node.kind === "const" && isScratch(init))) continue;
       for (const name of namesIn(id)) {
         kept.add(name);
+        if (isIterator(init)) found(id, name);
         if (!isOwnObject(init)) containers.add(name);
       }
     }
@@ -58,6 +59,13 @@ const isScratch = (init: Node | null | undefined): boolean =>
  */
 const isOwnObject = (init: Node | null | undefined): boolean =>
   init?.type === "NewExpression" && !/(Array|Map|Set)$/.test(rootOf(init.callee) ?? "");
+
+/** Whether the initializer of a variable makes a built-in iterator, which each use changes. */
+function isIterator(init: Node | null | undefined): boolean {
+  if (init?.type !== "CallExpression") return false;
+  const method = propertyOf(init.callee) ?? "";
+  return method === "matchAll" || (/^(entries|keys|values)$/.test(method) && init.arguments.length === 0);
+}
 
 function changedBy(node: Node): readonly string[] {
   const target = targetOf(node);

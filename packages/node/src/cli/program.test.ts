@@ -70,9 +70,12 @@ describe("a wrong command line", () => {
     if (!argv.includes("--json")) expect(stdout).toBe("");
   });
 
-  it("an excess argument is not printed, because it may be a secret", async () => {
-    const { stderr } = await run("status", "--token=", "SECRET");
-    expect([stderr.includes("too many arguments"), stderr.includes("SECRET")]).toEqual([true, false]);
+  it.each([
+    ["status --token= SECRET", "too many arguments"],
+    ["status --tokn=SECRET", "unknown option '--tokn'"],
+  ])("%s does not print the secret", async (words, message) => {
+    const { stderr } = await run(...words.split(" "));
+    expect([stderr.includes(message), stderr.includes("SECRET")]).toEqual([true, false]);
   });
 
   it("without a verb exits 2 with the help on standard error", async () => {

@@ -54,17 +54,21 @@ export async function runCommand(argv: readonly string[], io: Io): Promise<numbe
       // Without a verb, commander has already printed the help to standard error.
       if (thrown.code === "commander.help") return EXIT.usage;
     }
-    // Commander lists excess arguments, one of which may be a secret.
-    const error =
-      thrown instanceof CommanderError
-        ? new UsageError(thrown.message.replace(/^error: /, "").replace(/(but got \d+): .*/s, "$1."), { cause: thrown })
-        : thrown;
+    const error = thrown instanceof CommanderError ? new UsageError(usageText(thrown), { cause: thrown }) : thrown;
     const verb = program.commands.find((command) => command.name() === argv[0])?.name();
     printError(error, { io, verb, json: argv.includes("--json") });
     return exitCodeOf(error);
   } finally {
     endS3();
   }
+}
+
+/** Returns Commander's message without the excess arguments and the value of an unknown option, which may be secrets. */
+function usageText({ message }: CommanderError): string {
+  return message
+    .replace(/^error: /, "")
+    .replace(/(but got \d+): .*/s, "$1.")
+    .replace(/^(unknown option '[^=']*)=.*'/s, "$1'");
 }
 
 export function createProgram(context: Context): Command {
