@@ -73,13 +73,20 @@ async function refuseOne(port: number): Promise<number> {
   return (server.address() as AddressInfo).port;
 }
 
-it("a reading does not overtake an earlier one that the cluster has refused", async () => {
-  const site = await startSite(1, refuseOne);
-  const device = await site.connect();
-  await Promise.all(["1", "2"].map((value) => device.publishAsync("readings/a", value, { qos: 1 })));
-  expect(await site.readings()).toEqual(["1", "2"]);
-  expect(site.log).toContain("NONE");
-}, 30_000);
+it.each([
+  { name: "3.1.1", protocolVersion: 4 },
+  { name: "5", protocolVersion: 5 },
+] as const)(
+  "a reading does not overtake an earlier one that the cluster has refused, with MQTT $name",
+  async ({ protocolVersion }) => {
+    const site = await startSite(1, refuseOne);
+    const device = await site.connect({ protocolVersion });
+    await Promise.all(["1", "2"].map((value) => device.publishAsync("readings/a", value, { qos: 1 })));
+    expect(await site.readings()).toEqual(["1", "2"]);
+    expect(site.log).toContain("NONE");
+  },
+  30_000,
+);
 
 it("devices leave a broker whose replica stays dead, and the other broker outlives a lost quorum", async () => {
   const site = await startSite(3);

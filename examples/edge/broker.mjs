@@ -1,5 +1,5 @@
 // An MQTT broker that stores each reading before it acknowledges it. Arguments: its port, and the Redis port of its replica.
-// MQTT 3.1.1 cannot refuse a message. So each error ends the connection, and the device repeats its readings at the next broker.
+// Each error ends the connection, so that the device repeats its readings at the next broker.
 import { createHash } from "node:crypto";
 import { createServer } from "node:net";
 import { Aedes } from "aedes";
@@ -44,7 +44,12 @@ const broker = await Aedes.createBroker({
   // A read needs a quorum, so a broker that cannot store readings accepts no device.
   preConnect: (_client, _packet, done) => redis.exists("readings").then(() => done(null, true), done),
   // Aedes acknowledges QoS 1 before its persistence has the message, but after this hook.
-  authorizePublish(client, packet, done) {
+  authorizePublish(client, packet, answer) {
+    const done = (error) => {
+      // With MQTT 5, Aedes would keep the connection and acknowledge the message as refused. A device does not repeat such a message.
+      if (error && client?.version === 5) client.conn.destroy();
+      answer(error);
+    };
     const { payload, topic } = packet;
     // This hook replaces the default one, which has the same check. The brokers control each other through these topics.
     if (topic.startsWith("$SYS/")) return done(new Error("topics below $SYS are reserved"));
