@@ -1,7 +1,7 @@
 // Ethereum's tools deploy and use OpenZeppelin's ERC-20 with their default settings. The programs are those of docs/ledger.md
 // and docs/traces.md.
 import { execFile } from "node:child_process";
-import { appendFileSync, chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
@@ -35,9 +35,7 @@ const SOLC = `#!/usr/bin/env node
 const solc = require("solc");
 if (process.argv.includes("--version")) console.log("solc\\nVersion: " + solc.version().replace(/\\.Emscripten.*/, ".Linux.g++"));
 else console.log(solc.compile(require("node:fs").readFileSync(0, "utf8")));`;
-const HARDHAT_SOLC = `
-require("hardhat/config").subtask("compile:solidity:solc:get-build", async ({ solcVersion }) => (
-  { compilerPath: require.resolve("solc/soljson.js"), isSolcJs: true, version: solcVersion, longVersion: solcVersion }));`;
+const HARDHAT_SOLC = `solidity: { version: $1, path: ${JSON.stringify(join(MODULES, "solc/soljson.js"))} }`;
 const FORGE_SCRIPT = `// SPDX-License-Identifier: MIT
 pragma solidity ^0.8.24;
 import "../contracts/Token.sol";
@@ -84,7 +82,7 @@ class Project {
       const name = /^\/\/ (\S+)\n/.exec(block)?.[1];
       if (name !== undefined) this.write(name, block.replaceAll(PAGE_URL, url));
     }
-    appendFileSync(join(this.folder, "hardhat.config.cjs"), HARDHAT_SOLC);
+    this.write("hardhat.config.js", this.read("hardhat.config.js").replace(/solidity: ("[\d.]+")/, HARDHAT_SOLC));
   }
 
   /**
