@@ -20,11 +20,11 @@ const built = temporaryDirectory("retries");
 const LANGUAGES = [
   {
     name: "Python",
-    needs: "Python 3.10 or newer, with pip",
+    needs: "Python 3.15 or newer, with pip",
     install: ["python3", "-m", "pip", "install", "--quiet", "--target", built, "-r", "requirements.txt"],
     command: ["python3", "retries.py"],
   },
-  { name: "Go", needs: "Go", install: ["go", "build", "-o", built, "."], command: [join(built, "retries")] },
+  { name: "Go", needs: "Go 1.27 or newer", install: ["go", "build", "-o", built, "."], command: [join(built, "retries")] },
 ];
 
 async function isInstalled({ install, name, needs }: (typeof LANGUAGES)[number]): Promise<boolean> {

@@ -8,7 +8,7 @@ export const ETCD_VERSION = "3.7.4";
 const APISERVER_MODULE = "k8s.io/apiserver@v0.37.2";
 const H2SPEC_MODULE = "github.com/summerwind/h2spec/cmd/h2spec@v2.2.1+incompatible";
 const KUBERNETES_VERSION = "1.34.3";
-const PATRONI_VERSION = "4.1.5";
+const PATRONI_VERSION = "4.1.6";
 const APPLICATIONS = { seaweedfs: "4.18", traefik: "3.7.1", vault: "2.0.1" };
 
 const HERE = fileURLToPath(new URL(".", import.meta.url));

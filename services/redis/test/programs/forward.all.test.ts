@@ -1,5 +1,5 @@
 // A feed goes to a second cluster and to a real Kafka, and from Kafka into a stream, while connectors and replicas are killed.
-// The test downloads Kafka, and needs Java 17 and Maven.
+// The test downloads Kafka, and needs Java 25 and Maven.
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";

@@ -1,4 +1,5 @@
 // Programs in Python against real replicas. They are installed from PyPI into `.campaign`.
+// The file `.python-version` selects Python 3.14, because RedisVL and `langgraph-checkpoint-redis` do not support 3.15.
 import { execFile } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
