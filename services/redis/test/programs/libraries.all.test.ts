@@ -7,6 +7,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
+import { deserialize, serialize } from "node:v8";
 import KeyvRedis from "@keyv/redis";
 import keyvTestSuite, { keyvIteratorTests } from "@keyv/test-suite";
 import { encode, pause, RespClient } from "@quorate/test-kit";
@@ -218,13 +219,19 @@ describe.skipIf(!has("redis-benchmark"))("redis-benchmark", () => {
 /** The time to live of a value in the test suite of the library keyv. Those tests expect to read the value before it expires. */
 const KEYV_TTL_MS = 1_000;
 const KEYV_TRIES = 3;
+/** The tests of the published suite that use an interface of keyv 5. This file has their counterparts for keyv 6. */
+const KEYV_5_TESTS = [
+  ".deleteMany([keys]) with nonexistent keys resolves to false",
+  "value can be BigInt using other serializer/deserializer",
+];
 
 /**
  * Returns a wrapper of Vitest with which the test suite of the library keyv runs. The wrapper retries a test if the host was so
  * slow that a value expired before the test could read it.
  */
 function repeatingLateTests(): typeof vitest {
-  const it = (name: string, test: vitest.TestFunction) =>
+  const it = (name: string, test: vitest.TestFunction) => {
+    if (KEYV_5_TESTS.includes(name)) return;
     vitest.it(name, async (context) => {
       for (let tries = 1; ; tries++) {
         const from = performance.now();
@@ -236,6 +243,7 @@ function repeatingLateTests(): typeof vitest {
         }
       }
     });
+  };
   return { ...vitest, it: it as typeof vitest.it };
 }
 
@@ -253,6 +261,20 @@ describe("keyv's published test suite", () => {
 
   afterAll(async () => {
     await Promise.all(stores.map((made) => made.disconnect()));
+  });
+
+  it("deleteMany returns false for each missing key", async () => {
+    expect(await new Keyv({ store: store() }).deleteMany(["none1", "none2"])).toEqual([false, false]);
+  });
+
+  it("stores a BigInt with another serializer", async () => {
+    const serialization = {
+      stringify: (value: unknown) => serialize(value).toString("base64"),
+      parse: (text: string) => deserialize(Buffer.from(text, "base64")),
+    };
+    const keyv = new Keyv({ store: store(), serialization });
+    await keyv.set("large", 2n ** 63n);
+    expect(await keyv.get("large")).toBe(2n ** 63n);
   });
 
   it("emitted no error", () => {

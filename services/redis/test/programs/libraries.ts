@@ -78,14 +78,23 @@ const keyv: Program = {
   name: "@keyv/redis",
   resends: false,
   async open(port): Promise<Session> {
-    // By default a failed read returns undefined, as for a missing key.
-    const store = createKeyv(`redis://${HOST}:${port}`, { throwOnErrors: true });
-    store.on("error", ignore);
+    const store = createKeyv(`redis://${HOST}:${port}`);
+    // Without a listener, a lost connection ends the process. With one, a failed read returns undefined, as for a missing key.
+    let lastError: unknown;
+    store.on("error", (error: unknown) => {
+      lastError = error;
+    });
+    async function orThrow<T>(call: () => Promise<T>, fallback: T): Promise<T> {
+      const before = lastError;
+      const result = await call();
+      if (result === fallback && lastError !== before) throw lastError;
+      return result;
+    }
     return {
       async write(key, value) {
-        if (!(await store.set(key, value))) throw new Error("NOTSET keyv answered false");
+        if (!(await orThrow(() => store.set(key, value), false))) throw new Error("NOTSET keyv answered false");
       },
-      read: async (key) => (await store.get<string>(key)) ?? null,
+      read: async (key) => (await orThrow(() => store.get<string>(key), undefined)) ?? null,
       close: () => store.disconnect(),
     };
   },

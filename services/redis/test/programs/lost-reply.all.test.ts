@@ -5,6 +5,7 @@ import { readFileSync } from "node:fs";
 import { byteString } from "@quorate/machine";
 import { atEnd } from "@quorate/test-kit";
 import { Redis } from "ioredis";
+import { Redis as Redis5 } from "ioredis5";
 import { describe, expect, it } from "vitest";
 import { openTestServer } from "../server/open-server.ts";
 import { LIBRARIES } from "./libraries.ts";
@@ -72,9 +73,19 @@ describe("when an answer is lost", () => {
     expect(page).toContain("`maxRetriesPerRequest: 0`");
   });
 
-  it("ioredis with autoResendUnfulfilledCommands: false never says what became of the command", async () => {
+  it("ioredis with autoResendUnfulfilledCommands: false rejects the command after it reconnects", async () => {
     const { applied, port } = await open();
     const redis = new Redis({ port, host: "127.0.0.1", autoResendUnfulfilledCommands: false });
+    redis.on("error", () => {});
+    atEnd(() => redis.disconnect());
+    await expect(redis.set("a", "1")).rejects.toThrow(/aborted/);
+    expect(applied()).toBe(1);
+    expect(await redis.get("a")).toBe("1");
+  });
+
+  it("ioredis 5 with autoResendUnfulfilledCommands: false never says what became of the command", async () => {
+    const { applied, port } = await open();
+    const redis = new Redis5({ port, host: "127.0.0.1", autoResendUnfulfilledCommands: false });
     redis.on("error", () => {});
     atEnd(() => redis.disconnect());
     const lost = redis.set("a", "1").then(

@@ -5,7 +5,7 @@ const [name, url] = process.argv.slice(2);
 async function connect() {
   const client =
     name === "ioredis"
-      ? new (await import("ioredis6")).Redis(url)
+      ? new (await import("ioredis")).Redis(url)
       : await (await import("redis")).createClient({ url }).connect();
   return client.on("error", (error) => console.log(error.message));
 }

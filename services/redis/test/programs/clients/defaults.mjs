@@ -6,7 +6,7 @@ const print = (reply) => console.log(JSON.stringify(reply));
 const [name, url] = process.argv.slice(2);
 
 if (name === "ioredis") {
-  const { Redis } = await import("ioredis6");
+  const { Redis } = await import("ioredis");
   const redis = new Redis(url);
   const subscriber = new Redis(url);
   print(await redis.set("word", "old"));

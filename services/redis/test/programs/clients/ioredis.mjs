@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline";
 
 const [version, mode, ...ports] = process.argv.slice(2);
-const { Redis } = await (version === "6" ? import("ioredis6") : import("ioredis"));
+const { Redis } = await (version === "6" ? import("ioredis") : import("ioredis5"));
 const addresses = ports.map((port) => ({ host: "127.0.0.1", port: Number(port) }));
 const redis = new Redis(mode === "sentinel" ? { sentinels: addresses, name: "quorate" } : addresses[0]);
 redis.on("error", console.error);
