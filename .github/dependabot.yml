@@ -24,6 +24,10 @@ updates:
     groups:
       compatible:
         update-types: [minor, patch]
+    ignore:
+      # The tests of failover also cover the previous major version.
+      - dependency-name: ioredis5
+        update-types: ["version-update:semver-major"]
   - package-ecosystem: github-actions
     directories: [/, /.github/actions/prepare]
     schedule:

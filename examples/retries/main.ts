@@ -24,7 +24,12 @@ const LANGUAGES = [
     install: ["python3", "-m", "pip", "install", "--quiet", "--target", built, "-r", "requirements.txt"],
     command: ["python3", "retries.py"],
   },
-  { name: "Go", needs: "Go 1.27 or newer", install: ["go", "build", "-o", built, "."], command: [join(built, "retries")] },
+  {
+    name: "Go",
+    needs: "Go 1.27 or newer",
+    install: ["go", "build", "-o", built, "."],
+    command: [join(built, "retries")],
+  },
 ];
 
 async function isInstalled({ install, name, needs }: (typeof LANGUAGES)[number]): Promise<boolean> {
