@@ -90,6 +90,8 @@ jobs:
           repository: pjd/pjdfstest
           path: .campaign/pjdfstest
       - run: .ci/install large
+      # The Python programs of search need this version.
+      - run: micromamba create -y -q -p /opt/python -c conda-forge python=3.14 && ln -s /opt/python/bin/python3.14 /usr/local/bin/
       - run: npm install
         working-directory: .campaign/ioredis
       - run: npm install

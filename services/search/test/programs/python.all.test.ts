@@ -25,7 +25,7 @@ async function run(program: string, args: readonly string[], cwd = HERE): Promis
 const urlOf = (cluster: ProcessCluster, index: number): string => `redis://127.0.0.1:${cluster.redisPort(index)}`;
 
 beforeAll(async () => {
-  if (!existsSync(PYTHON)) await run("python3", ["-m", "venv", HOME]);
+  if (!existsSync(PYTHON)) await run("python3.14", ["-m", "venv", HOME]);
   await run(PYTHON, ["-m", "pip", "install", "--quiet", "--requirement", "requirements.txt"]);
   if (existsSync(SOURCES)) return;
   // Only the source package has the tests.
