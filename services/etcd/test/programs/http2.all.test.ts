@@ -136,16 +136,22 @@ it("10,000 watches with their own streams on one connection all get an event", a
   atEnd(() => session.destroy());
   const { path, request, response } = METHODS.get("Watch")!;
   const create = request.encode({ createRequest: { key: Buffer.from("a") } }).finish();
-  const watches = Array.from({ length: 10_000 }, () => {
+  const open = () => {
     const stream = session.request({ ":method": "POST", ":path": path, "content-type": "application/grpc" });
     stream.write(Buffer.concat([frameHead(create.length), create]));
     return (async function* () {
       const splitter = new FrameSplitter(MIB);
       for await (const chunk of stream) for (const bytes of splitter.push(chunk)) yield response.decode(bytes);
     })();
-  });
-  const nextOfAll = () => Promise.all(watches.map(async (watch) => (await watch.next()).value));
-  expect(await nextOfAll()).toMatchObject(watches.map(() => ({ created: true, canceled: false })));
+  };
+  const watches: ReturnType<typeof open>[] = [];
+  const nextOf = (some: typeof watches) => Promise.all(some.map(async (watch) => (await watch.next()).value));
+  // The HTTP/2 client of Node.js ends its session if it has queued more than 5,000 frames, so the streams open in batches.
+  while (watches.length < 10_000) {
+    const batch = Array.from({ length: 2000 }, open);
+    expect(await nextOf(batch)).toMatchObject(batch.map(() => ({ created: true, canceled: false })));
+    watches.push(...batch);
+  }
   await client.put("a", "1");
-  expect(await nextOfAll()).toMatchObject(watches.map(() => ({ events: [{ kv: { value: Buffer.from("1") } }] })));
+  expect(await nextOf(watches)).toMatchObject(watches.map(() => ({ events: [{ kv: { value: Buffer.from("1") } }] })));
 });
