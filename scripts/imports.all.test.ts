@@ -7,7 +7,7 @@ import { temporaryDirectory } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 
 const root = fileURLToPath(new URL("..", import.meta.url));
-const CRUISER = join(root, "scripts/node_modules/dependency-cruiser/bin/dependency-cruise.mjs");
+const CRUISER = join(root, "scripts/node_modules/dependency-cruiser/bin/dependency-cruiser.mjs");
 const CONFIG = ".dependency-cruiser.cjs";
 
 /**
