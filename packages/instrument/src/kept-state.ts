@@ -24,7 +24,7 @@ export function findKeptState(program: Program, found: (node: Node, name: string
       if (isTemporary || (node.kind === "const" && isScratch(init))) continue;
       for (const name of namesIn(id)) {
         kept.add(name);
-        if (isIterator(init)) found(id, name);
+        if (id.type === "Identifier" && isIterator(init)) found(id, name);
         if (!isOwnObject(init)) containers.add(name);
       }
     }
