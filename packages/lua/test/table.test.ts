@@ -5,7 +5,7 @@ import { LuaTable } from "../src/table.ts";
 const key = fc.constantFrom<number | string>(1, 2, 3, 4, "a", "b");
 const nothing = (): void => {};
 
-it("a traversal that clears each key visits all keys, whatever the table has held before", async () => {
+it("a traversal that clears each key visits all keys, even if the table held other keys before", async () => {
   await fc.assert(
     fc.property(fc.array(fc.tuple(key, fc.boolean()), { maxLength: 16, size: "max" }), (changes) => {
       const table = new LuaTable();

@@ -71,7 +71,7 @@ it("rejected numbers stay within the limit for replies", () => {
   expect([resolve(30), resolve(1)]).toEqual([expect.stringMatching(/WINDOW/), expect.stringMatching(/rejected/)]);
 });
 
-it("each user gets its share, and a tenant holds at most three limits for ten minutes, whatever its users do", async () => {
+it("each user gets its share, and no requests make a tenant hold more than three limits for ten minutes", async () => {
   const turn = fc.record({ count: fc.integer({ min: 2, max: SESSIONS }), bytes: fc.integer({ min: 1100, max: 9000 }) });
   const turns = fc.array(turn, { minLength: 8, maxLength: USERS - 3 });
   const property = fc.property(fc.constantFrom(0, 20_000), turns, (quota, each) => {

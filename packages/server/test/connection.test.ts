@@ -13,7 +13,7 @@ import { connect, ManualReplica, replied, words } from "./connect.ts";
 const isWrite = (name: string): boolean => name.startsWith("SET");
 
 describe("Connection", () => {
-  it("submits and answers all commands in order, whatever the order of the replies", async () => {
+  it("submits and answers all commands in order, even if their replies arrive in another order", async () => {
     const step = fc.oneof(
       fc.constantFrom("write" as const, "read" as const, "local" as const),
       // Whether a blocking command of another client is in the log.
