@@ -72,7 +72,10 @@ describe("a wrong command line", () => {
 
   it.each([
     ["status --token= SECRET", "too many arguments"],
-    ["status --tokn=SECRET", "unknown option '--tokn'"],
+    ["status --tokn=SECRET", "unknown option '--tokn...'"],
+    ["status --token:SECRET", "unknown option '--token...'"],
+    ["status -tSECRET", "unknown option '-t...'"],
+    ["token=SECRET status", "unknown command 'token...'"],
   ])("%s does not print the secret", async (words, message) => {
     const { stderr } = await run(...words.split(" "));
     expect([stderr.includes(message), stderr.includes("SECRET")]).toEqual([true, false]);

@@ -63,12 +63,15 @@ export async function runCommand(argv: readonly string[], io: Io): Promise<numbe
   }
 }
 
-/** Returns Commander's message without the excess arguments and the value of an unknown option, which may be secrets. */
+/** Returns Commander's message without the excess arguments and the value in an unknown word, which may be secrets. */
 function usageText({ message }: CommanderError): string {
   return message
     .replace(/^error: /, "")
     .replace(/(but got \d+): .*/s, "$1.")
-    .replace(/^(unknown option '[^=']*)=.*'/s, "$1'");
+    .replace(
+      /^(unknown (?:command|option) '(?:-[^-]|.[-a-z0-9]*))(.*)'/s,
+      (_, name, rest) => `${name}${rest && "..."}'`,
+    );
 }
 
 export function createProgram(context: Context): Command {
