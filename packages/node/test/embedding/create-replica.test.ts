@@ -3,7 +3,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { freePorts } from "@quorate/test-kit";
-import { afterEach, expect, it } from "vitest";
+import { afterEach, expect, it, onTestFinished } from "vitest";
 import { presence, presenceModule } from "../../../../examples/presence/presence.ts";
 import {
   call,
@@ -94,6 +94,17 @@ it("createReplica of quorate/service opens the server of an application's servic
   });
   running.add(replica);
   expect(replica.status().servers.map(({ name }) => name)).toEqual(["presence"]);
+});
+
+it("createReplica refuses a version of Node.js that may lack the functions of a module", async () => {
+  const cluster = await newCluster();
+  const { node } = process.versions;
+  onTestFinished(() => void Object.defineProperty(process.versions, "node", { value: node }));
+  Object.defineProperty(process.versions, "node", { value: "24.1.0" });
+  await expect(open(cluster, "a")).rejects.toMatchObject({
+    code: "configuration",
+    message: expect.stringContaining("Node.js 24.1.0 is too old"),
+  });
 });
 
 it("whenReady rejects after an abort if there is no quorum", async () => {
