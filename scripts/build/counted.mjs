@@ -132,6 +132,7 @@ export function countedCode(path) {
         file: path,
         isInterpreter: INTERPRETERS.test(name),
         hasByteStrings: true,
+        hasGuards: false,
         relativeSpecifierOf,
       }),
     );

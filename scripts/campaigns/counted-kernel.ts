@@ -46,7 +46,12 @@ const countedKernel: Plugin = {
         };
       if (!KERNEL.test(name)) return undefined;
       // The kernel keeps caches, and uses functions without a price.
-      const { code } = instrument(readFileSync(path, "utf8"), { file: path, hasByteStrings: true, onRefusals() {} });
+      const { code } = instrument(readFileSync(path, "utf8"), {
+        file: path,
+        hasByteStrings: true,
+        hasGuards: false,
+        onRefusals() {},
+      });
       // The kernel converts a part of a large buffer with `call`, whose price would count the whole buffer.
       const own = code
         .replace('"@quorate/counters/prices"', '"probe:prices"')

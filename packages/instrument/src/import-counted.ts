@@ -62,6 +62,11 @@ export async function importCounted<Exports = Record<string, unknown>>(file: URL
   const module = { exports: {} };
   // biome-ignore lint/security/noGlobalEval: the text is the caller's own module; Node.js applies source maps to such code
   const run = globalThis.eval(`${outputFiles[0]!.text}//# sourceURL=${pathToFileURL(`${path}.counted.js`)}`);
-  run(module, (name: string) => loaded.get(name));
+  try {
+    run(module, (name: string) => loaded.get(name));
+  } catch (error) {
+    const isRefusal = error instanceof TypeError && "code" in error && error.code === "uncountable";
+    throw isRefusal ? new UncountableError(error.message) : error;
+  }
   return module.exports as Exports;
 }

@@ -1,5 +1,6 @@
 // Compiles one file of TypeScript or JavaScript to counted JavaScript, with a source map to the original.
 import { SourceMap } from "node:module";
+import { basename } from "node:path";
 import remapping from "@jridgewell/remapping";
 import { parse } from "acorn";
 import { transformSync } from "esbuild";
@@ -20,6 +21,12 @@ export interface InstrumentOptions {
    * two bytes of memory. Default: false.
    */
   readonly hasByteStrings?: boolean;
+  /**
+   * Whether the file gets the checks for mistakes that could give replicas different results: the build refuses an array of
+   * floats, and inserts the guards of `@quorate/counters`. Quorate's own modules go without them, because their hot paths need
+   * such arrays and top-level scanners, and tests compare their results between processes. Default: true.
+   */
+  readonly hasGuards?: boolean;
   /**
    * Called if the file has code whose work cannot be counted, with one message for each such place. By default, an
    * `UncountableError` is thrown.
@@ -58,6 +65,7 @@ export function instrument(source: string, options: InstrumentOptions): Instrume
   const {
     file,
     hasByteStrings = false,
+    hasGuards = true,
     isInterpreter = false,
     relativeSpecifierOf = (specifier) => specifier,
   } = options;
@@ -77,12 +85,14 @@ export function instrument(source: string, options: InstrumentOptions): Instrume
     const place = new SourceMap(JSON.parse(plain.map)).findEntry(lines.length - 1, lines.at(-1)!.length);
     refusals.push(`${file}:${"originalLine" in place ? place.originalLine + 1 : 1}: ${why}`);
   };
-  findKeptState(program, (node, name) =>
+  findKeptState(program, hasGuards, (node, name) =>
     refuse(node, `'${name}' keeps state between commands; store it in records, or use cached() of @quorate/machine`),
   );
   const output = rewrite(plain.code, program, {
+    fileName: basename(file),
     isInterpreter,
     hasByteStrings,
+    hasGuards,
     hasBigInts: /bigint|\b\d\w*n\b/i.test(source),
     isLibrary: (specifier, name) =>
       !specifier.startsWith(".") && !COUNTED_PACKAGE.test(specifier) && name !== "invariant",

@@ -2,29 +2,40 @@
 // for example after a restart. The counts would then differ too, and a command near a limit would split the cluster.
 //
 // The search cannot see state inside an object that changes itself, or inside a closure. The tests that compare counts find that.
+// For iterators and regular expressions, `guards.ts` of `@quorate/counters` checks the values themselves.
 import type { Program } from "acorn";
-import { childrenOf, declaredBy, declaredIn, isFunction, type Node, namesIn, propertyOf, rootOf } from "./syntax.ts";
+import {
+  childrenOf,
+  declaredBy,
+  declaredIn,
+  isFunction,
+  isTemporary,
+  type Node,
+  namesIn,
+  propertyOf,
+  rootOf,
+} from "./syntax.ts";
 import { CHANGING_METHODS } from "./table.ts";
 
 /**
  * Finds each place where a function changes a top-level variable of the file, or a collection in such a variable. Calls `found`
- * with the place and the variable's name.
+ * with the place and the variable's name. Unless the file has guards, it may set `lastIndex` of a regular expression, as a scanner
+ * does before each use.
  */
-export function findKeptState(program: Program, found: (node: Node, name: string) => void): void {
+export function findKeptState(program: Program, hasGuards: boolean, found: (node: Node, name: string) => void): void {
   const kept = new Set<string>();
   const containers = new Set<string>();
   for (const statement of program.body) {
-    const node = (statement.type === "ExportNamedDeclaration" && statement.declaration) || statement;
-    if (node.type === "ClassDeclaration" || node.type === "FunctionDeclaration") kept.add(node.id.name);
+    const node = declarationOf(statement);
+    if (node.type === "ClassDeclaration" || node.type === "FunctionDeclaration")
+      for (const name of namesIn(node.id)) kept.add(name);
     if (node.type === "ImportDeclaration") for (const name of declaredBy(node)) kept.add(name);
     if (node.type !== "VariableDeclaration") continue;
     for (const { id, init } of node.declarations) {
-      // The compiler declares its temporary variables like this.
-      const isTemporary = node.kind === "var" && !init && /^_[a-z]+\d*$/.test(namesIn(id)[0]!);
-      if (isTemporary || (node.kind === "const" && isScratch(init))) continue;
+      if (node.kind === "var" && !init && isTemporary(namesIn(id)[0]!)) continue;
+      if (node.kind === "const" && isScratch(init)) continue;
       for (const name of namesIn(id)) {
         kept.add(name);
-        if (id.type === "Identifier" && isIterator(init)) found(id, name);
         if (!isOwnObject(init)) containers.add(name);
       }
     }
@@ -32,11 +43,27 @@ export function findKeptState(program: Program, found: (node: Node, name: string
   const visit = (node: Node, locals: ReadonlySet<string> | undefined): void => {
     const names = node.type === "CallExpression" ? containers : kept;
     if (locals !== undefined)
-      for (const name of changedBy(node)) if (names.has(name) && !locals.has(name)) found(node, name);
+      for (const name of changedBy(node, hasGuards)) if (names.has(name) && !locals.has(name)) found(node, name);
     const inner = locals ?? (isFunction(node) ? localsOf(node) : undefined);
     for (const child of childrenOf(node)) visit(child, inner);
   };
   visit(program, undefined);
+}
+
+/** Returns a top-level statement without its `export`. */
+function declarationOf(statement: Node): Node {
+  const isExport = statement.type === "ExportNamedDeclaration" || statement.type === "ExportDefaultDeclaration";
+  return (isExport && statement.declaration) || statement;
+}
+
+/** Returns the names of the variables, functions and classes that the top level of a file declares. */
+export function topLevelNamesOf(program: Program): readonly string[] {
+  return program.body.map(declarationOf).flatMap((node) => {
+    if (node.type === "ClassDeclaration" || node.type === "FunctionDeclaration") return namesIn(node.id);
+    if (node.type !== "VariableDeclaration") return [];
+    const names = node.declarations.flatMap(({ id }) => namesIn(id));
+    return node.kind === "var" ? names.filter((name) => !isTemporary(name)) : names;
+  });
 }
 
 function localsOf(node: Node): ReadonlySet<string> {
@@ -60,17 +87,9 @@ const isScratch = (init: Node | null | undefined): boolean =>
 const isOwnObject = (init: Node | null | undefined): boolean =>
   init?.type === "NewExpression" && !/(Array|Map|Set)$/.test(rootOf(init.callee) ?? "");
 
-/** Whether the initializer of a variable makes a built-in iterator, which each use changes. */
-function isIterator(init: Node | null | undefined): boolean {
-  if (init?.type !== "CallExpression") return false;
-  const method = propertyOf(init.callee) ?? "";
-  return method === "matchAll" || (/^(entries|keys|values)$/.test(method) && init.arguments.length === 0);
-}
-
-function changedBy(node: Node): readonly string[] {
+function changedBy(node: Node, hasGuards: boolean): readonly string[] {
   const target = targetOf(node);
-  // A sticky regular expression gets its position before each use.
-  if (target === undefined || propertyOf(target) === "lastIndex") return [];
+  if (target === undefined || (!hasGuards && propertyOf(target) === "lastIndex")) return [];
   return target.type === "MemberExpression" ? [rootOf(target) ?? ""] : namesIn(target);
 }
 

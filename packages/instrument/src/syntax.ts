@@ -20,6 +20,9 @@ export function walk(node: Node, visit: (node: Node) => void): void {
 export const isFunction = (node: Node): node is Node & FunctionNode =>
   node.type === "ArrowFunctionExpression" || node.type === "FunctionExpression" || node.type === "FunctionDeclaration";
 
+/** Whether a name has the form that the compiler gives its temporary variables. */
+export const isTemporary = (name: string): boolean => /^_[a-z]+\d*$/.test(name);
+
 /** Returns the names of the variables that an identifier or a destructuring pattern declares or assigns. */
 export function namesIn(pattern: Node | null | undefined): string[] {
   switch (pattern?.type) {

@@ -77,6 +77,12 @@ export const REFUSED_METHODS: ReadonlySet<string> = new Set(
 );
 
 /**
+ * The arrays of floats, which code with guards must not use. Their buffer shows the bits of a NaN, and V8's bits depend on the
+ * processor and on whether the code is optimized.
+ */
+export const FLOAT_ARRAYS: ReadonlySet<string> = new Set(["Float32Array", "Float64Array"]);
+
+/**
  * The global functions and constants that counted code may use. Each maps to the name of the function of
  * `@quorate/counters/prices` that replaces it and charges for its work. The name is empty if the global takes constant time, and
  * needs no replacement.

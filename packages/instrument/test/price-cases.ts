@@ -276,6 +276,8 @@ const BUFFERS_AND_GUARDS = [
   ...on("new DataView(new ArrayBuffer(8))", ...[16, 32, 64].map((bits) => `x.setFloat${bits}(0, NaN)`)),
   ...on("new Map()", "x.getOrInsert(i, i)", "x.getOrInsertComputed(i, (key) => key)"),
   ...on(LIST, "x.some((each) => each === i)"),
+  ...on("[() => 0]", "x[0]()", "x[0].call()"),
+  ...on(TEXT, "x.split?.('')"),
   ...GUARDED.flatMap((name) => on(`({ ${name}() {} })`, `x.${name}()`)),
 ];
 

@@ -25,9 +25,13 @@ const TIME_MAX = 24;
  */
 const MEMORY_MAX = 1.5;
 
+/** Compiles cases with guards, which only add to their time. The cases of float arrays then count as refused, but still run. */
+const guarded = (source: string, hasByteStrings = false): string =>
+  instrument(source, { file: "cases.js", hasByteStrings, onRefusals() {} }).code;
+
 it("each entry of the table and each price has a case", () => {
   const source = `export const all = [${PRICE_CASES.map(sourceOf).join(",\n")}];`;
-  const { code } = instrument(source, { file: "cases.js" });
+  const code = instrument(source, { file: "cases.js", hasGuards: false }).code + guarded(source);
   const isConstant = (name: string): boolean => /^(undefined|Infinity|NaN|Symbol\.iterator|\w+\.[A-Z]\w*)$/.test(name);
   const missing = [
     ...[...METHODS.keys()].filter((name) => !source.includes(`.${name}(`)),
@@ -41,7 +45,7 @@ it("each entry of the table and each price has a case", () => {
 it("the counts explain the processor time and the memory of each case", async () => {
   const [narrow, wide] = [true, false].map((hasByteStrings) => {
     const source = PRICE_CASES.map((each, at) => `const run${at} = ${sourceOf(each)};`).join("\n");
-    const { code } = instrument(source, { file: "cases.js", hasByteStrings });
+    const code = guarded(source, hasByteStrings);
     return `(() => { ${code.replace(/^import .*?;/, "")} return [${PRICE_CASES.map((_, at) => `run${at}`)}]; })()`;
   });
   const cases = PRICE_CASES.map(

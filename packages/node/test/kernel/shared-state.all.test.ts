@@ -11,7 +11,7 @@ const PAGE = readFileSync(new URL("../../../../docs/architecture.md", import.met
 
 function keepsState(file: string): boolean {
   let refusals: readonly string[] = [];
-  instrument(readFileSync(file, "utf8"), { file, onRefusals: (all) => void (refusals = all) });
+  instrument(readFileSync(file, "utf8"), { file, hasGuards: false, onRefusals: (all) => void (refusals = all) });
   return refusals.some((text) => text.includes("keeps state between commands"));
 }
 
