@@ -72,10 +72,12 @@ describe("a wrong command line", () => {
 
   it.each([
     ["status --token= SECRET", "too many arguments"],
-    ["status --tokn=SECRET", "unknown option '--tokn...'"],
-    ["status --token:SECRET", "unknown option '--token...'"],
-    ["status -tSECRET", "unknown option '-t...'"],
-    ["token=SECRET status", "unknown command 'token...'"],
+    ["status --tokn=SECRET", "unknown option '--tokn'"],
+    ["status --dataDir:SECRET", "unknown option '--dataDir'"],
+    ["status -tSECRET", "unknown option '-t'"],
+    ["status --token6b86SECRET", "unknown option\n"],
+    ["token=SECRET status", "unknown command 'token'"],
+    ["member 6b86SECRET", "unknown command\n"],
   ])("%s does not print the secret", async (words, message) => {
     const { stderr } = await run(...words.split(" "));
     expect([stderr.includes(message), stderr.includes("SECRET")]).toEqual([true, false]);

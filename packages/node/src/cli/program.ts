@@ -63,15 +63,19 @@ export async function runCommand(argv: readonly string[], io: Io): Promise<numbe
   }
 }
 
-/** Returns Commander's message without the excess arguments and the value in an unknown word, which may be secrets. */
+/**
+ * Returns Commander's message without the words that may be secrets. It keeps an unknown verb or option only if that looks like a
+ * name, and only up to its value.
+ */
 function usageText({ message }: CommanderError): string {
+  const nameIn = (word: string): string | undefined => /^(-\w|(--)?[a-z][-a-z]{0,23}(?=$|[=:]))/i.exec(word)?.[0];
   return message
     .replace(/^error: /, "")
     .replace(/(but got \d+): .*/s, "$1.")
-    .replace(
-      /^(unknown (?:command|option) '(?:-[^-]|.[-a-z0-9]*))(.*)'/s,
-      (_, name, rest) => `${name}${rest && "..."}'`,
-    );
+    .replace(/^(unknown (?:command|option)) '(.*)'/s, (_, start: string, word: string) => {
+      const name = nameIn(word);
+      return name === undefined ? start : `${start} '${name}'`;
+    });
 }
 
 export function createProgram(context: Context): Command {
