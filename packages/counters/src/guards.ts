@@ -1,8 +1,9 @@
-// Checks for the mistakes of a module that its source text does not show. Only counted code calls this file.
+// Guards against the mistakes of a module that its source text does not show. Only counted code calls this file.
 //
-// A guard charges nothing, and returns its value unchanged or throws. Whether it throws never depends on earlier commands, so a
-// command with such a mistake fails on all replicas, instead of giving them different results.
-import { runningTally } from "./tally.ts";
+// A guard either makes the mistake harmless, or throws. What it does never depends on earlier commands, so all replicas get the
+// same result.
+import { ENTRY_BYTES } from "./sizes.ts";
+import { charge, runningTally } from "./tally.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: counted code passes values of any type
 type Any = any;
@@ -16,54 +17,62 @@ const ownValuesOf = (holder: object, isWanted: (key: string | symbol) => boolean
     isWanted(key) ? [Object.getOwnPropertyDescriptor(holder, key)?.value] : [],
   );
 
-let builtInMethods: ReadonlySet<unknown> | undefined;
+const CLASSES: readonly Any[] = [
+  ...[Array, Map, Set, WeakMap, WeakSet, ArrayBuffer, Uint8Array, Object.getPrototypeOf(Uint8Array)],
+  ...[Function, Iterator, RegExp, String, Number, BigInt, TextEncoder, TextDecoder],
+];
 
-/** Returns the built-in methods that the build must see by name, because it charges for them, checks them or refuses them. */
-function findBuiltInMethods(): ReadonlySet<unknown> {
-  const collections = [Array, Map, Set, WeakMap, WeakSet, ArrayBuffer, Uint8Array];
-  const classes = [...collections, Object.getPrototypeOf(Uint8Array), Function, Iterator, RegExp];
-  const prototypes = [...classes, String, Number, BigInt, TextEncoder, TextDecoder].map(({ prototype }) => prototype);
-  const methods = new Set(prototypes.flatMap((prototype) => ownValuesOf(prototype, () => true)));
-  for (const bits of [16, 32, 64] as const) methods.add(DataView.prototype[`setFloat${bits}`]);
-  // `value[Symbol.iterator]()` has no other spelling, and takes constant time.
-  for (const prototype of prototypes) methods.delete(prototype[Symbol.iterator]);
-  return methods;
+/** The built-in methods that the build must see by name, because it charges for them, checks them or refuses them. */
+const BUILT_IN_METHODS = new Set(CLASSES.flatMap(({ prototype }) => ownValuesOf(prototype, () => true)));
+for (const bits of [16, 32, 64] as const) BUILT_IN_METHODS.add(DataView.prototype[`setFloat${bits}`]);
+// `value[Symbol.iterator]()` has no other spelling, and takes constant time.
+for (const { prototype } of CLASSES) BUILT_IN_METHODS.delete(prototype[Symbol.iterator]);
+
+/** The objects that a client can reach in `table[kind][name](…)`, with the kind `constructor` or `__proto__`. */
+const BUILT_IN_HOLDERS = new Set([...CLASSES, Object].flatMap((each) => [each, each.prototype]));
+
+function refuseCall({ name }: Any): never {
+  throw new TypeError(`an indirect call of the built-in method ${name} has no price; call it by its name`);
 }
 
 /** Throws if `callee` is a built-in method. The build uses it for `callee.call`, `callee.apply` and `callee.bind`. */
 export function calledIndirectly<T>(callee: T): T {
-  builtInMethods ??= findBuiltInMethods();
-  if (typeof callee === "function" && builtInMethods.has(callee))
-    throw new TypeError(`an indirect call of the built-in method ${callee.name} has no price; call it by its name`);
-  return callee;
+  return typeof callee === "function" && BUILT_IN_METHODS.has(callee) ? refuseCall(callee) : callee;
 }
 
 /** Replaces `value[key]` in the call `value[key](…)`. Throws if that is a built-in method. */
 export function methodAt(value: Any, key: Any): Any {
   const method = calledIndirectly(value[key]);
-  return typeof method === "function" ? Function.prototype.bind.call(method, value) : method;
+  if (typeof method !== "function") return method;
+  return BUILT_IN_HOLDERS.has(value) ? refuseCall(method) : Function.prototype.bind.call(method, value);
 }
 
-/** The regular expressions with the flag `g` or `y` that were created outside of a unit of work, such as at the top level. */
-const keptPatterns = new WeakSet<RegExp>();
+/** For each regular expression, the `Tally.positions` of the unit of work that has used it last. */
+const lastUsers = new WeakMap<RegExp, WeakMap<RegExp, number>>();
 
-/** Notes whether a new regular expression outlives the units of work that use it. */
-export function newPattern(pattern: RegExp): RegExp {
-  if (runningTally() === undefined && (pattern.global || pattern.sticky)) keptPatterns.add(pattern);
-  return pattern;
+/**
+ * Gives a regular expression the `lastIndex` that the running unit of work has left in it, which is 0 at first. Returns `value`
+ * unchanged. A pattern with the flag `g` or `y` can outlive a command, and would otherwise carry its position to the next one.
+ */
+export function positioned<T>(value: T): T {
+  if (!(value instanceof RegExp)) return value;
+  const tally = runningTally();
+  if (tally === undefined) return value;
+  const positions = (tally.positions ??= new WeakMap());
+  const lastUser = lastUsers.get(value);
+  if (lastUser === positions) return value;
+  // If this unit fills a cache, the last user is only paused. It then finds its position again, and pays nothing for that.
+  lastUser?.set(value, value.lastIndex);
+  if (!positions.has(value)) charge(128, 3 * ENTRY_BYTES);
+  const position = positions.get(value) ?? 0;
+  // A frozen pattern refuses even the assignment of its own value.
+  if (value.lastIndex !== position) value.lastIndex = position;
+  lastUsers.set(value, positions);
+  return value;
 }
 
-/** Throws if a unit of work would continue a search at the position where an earlier unit has left `pattern`. */
-export function continued<T>(pattern: T): T {
-  if (keptPatterns.has(pattern as RegExp) && runningTally() !== undefined)
-    throw new TypeError("a pattern with the flag g or y keeps its position between commands; create it in the command");
-  return pattern;
-}
-
-/** Like `continued`, for `match` and `replace`. They start at the beginning of the text if the pattern has the flag `g`. */
-export function continuedUnlessGlobal<T>(pattern: T): T {
-  return pattern instanceof RegExp && !pattern.global ? continued(pattern) : pattern;
-}
+/** Like `positioned`, for the arguments in a spread. */
+export const allPositioned = (values: Iterable<unknown>): unknown[] => Array.from(values, positioned);
 
 /**
  * Throws if a top-level variable holds an iterator or a generator, also inside objects and collections, because each use changes
@@ -83,7 +92,8 @@ export function checkKept(file: string, variables: Readonly<Record<string, unkno
       }
       if (value instanceof Map || value instanceof Set) for (const entry of value) waiting.push(entry);
       // The prototype of a generator function inherits from `Iterator`, but has no position.
-      for (const part of ownValuesOf(value, (key) => key !== "prototype")) waiting.push(part);
+      const parts = Array.isArray(value) ? Object.values(value) : ownValuesOf(value, (key) => key !== "prototype");
+      for (const part of parts) if (isObject(part)) waiting.push(part);
     }
   }
 }

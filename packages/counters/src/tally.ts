@@ -81,6 +81,8 @@ export class Tally {
    * arrays are slower, so array operations are charged more from then on.
    */
   hasSparseArrays = false;
+  /** The unit's own `lastIndex` of each regular expression that it has used. See `positioned` in `guards.ts`. */
+  positions: WeakMap<RegExp, number> | undefined = undefined;
   private readonly opsMax: number;
   private readonly bytesMax: number;
   /**

@@ -24,7 +24,7 @@ export interface InstrumentOptions {
   /**
    * Whether the file gets the checks for mistakes that could give replicas different results: the build refuses an array of
    * floats, and inserts the guards of `@quorate/counters`. Quorate's own modules go without them, because their hot paths need
-   * such arrays and top-level scanners, and tests compare their results between processes. Default: true.
+   * such arrays and cheap calls, and tests compare their results between processes. Default: true.
    */
   readonly hasGuards?: boolean;
   /**
@@ -85,7 +85,7 @@ export function instrument(source: string, options: InstrumentOptions): Instrume
     const place = new SourceMap(JSON.parse(plain.map)).findEntry(lines.length - 1, lines.at(-1)!.length);
     refusals.push(`${file}:${"originalLine" in place ? place.originalLine + 1 : 1}: ${why}`);
   };
-  findKeptState(program, hasGuards, (node, name) =>
+  findKeptState(program, (node, name) =>
     refuse(node, `'${name}' keeps state between commands; store it in records, or use cached() of @quorate/machine`),
   );
   const output = rewrite(plain.code, program, {

@@ -2,7 +2,7 @@
 // for example after a restart. The counts would then differ too, and a command near a limit would split the cluster.
 //
 // The search cannot see state inside an object that changes itself, or inside a closure. The tests that compare counts find that.
-// For iterators and regular expressions, `guards.ts` of `@quorate/counters` checks the values themselves.
+// `guards.ts` of `@quorate/counters` deals with iterators and regular expressions.
 import type { Program } from "acorn";
 import {
   childrenOf,
@@ -19,10 +19,9 @@ import { CHANGING_METHODS } from "./table.ts";
 
 /**
  * Finds each place where a function changes a top-level variable of the file, or a collection in such a variable. Calls `found`
- * with the place and the variable's name. Unless the file has guards, it may set `lastIndex` of a regular expression, as a scanner
- * does before each use.
+ * with the place and the variable's name.
  */
-export function findKeptState(program: Program, hasGuards: boolean, found: (node: Node, name: string) => void): void {
+export function findKeptState(program: Program, found: (node: Node, name: string) => void): void {
   const kept = new Set<string>();
   const containers = new Set<string>();
   for (const statement of program.body) {
@@ -43,7 +42,7 @@ export function findKeptState(program: Program, hasGuards: boolean, found: (node
   const visit = (node: Node, locals: ReadonlySet<string> | undefined): void => {
     const names = node.type === "CallExpression" ? containers : kept;
     if (locals !== undefined)
-      for (const name of changedBy(node, hasGuards)) if (names.has(name) && !locals.has(name)) found(node, name);
+      for (const name of changedBy(node)) if (names.has(name) && !locals.has(name)) found(node, name);
     const inner = locals ?? (isFunction(node) ? localsOf(node) : undefined);
     for (const child of childrenOf(node)) visit(child, inner);
   };
@@ -56,14 +55,20 @@ function declarationOf(statement: Node): Node {
   return (isExport && statement.declaration) || statement;
 }
 
-/** Returns the names of the variables, functions and classes that the top level of a file declares. */
-export function topLevelNamesOf(program: Program): readonly string[] {
-  return program.body.map(declarationOf).flatMap((node) => {
+/** Returns the names of the variables, functions and classes in the scope of a file's top level. */
+export function topLevelNamesOf(program: Program): ReadonlySet<string> {
+  const names = program.body.map(declarationOf).flatMap((node) => {
     if (node.type === "ClassDeclaration" || node.type === "FunctionDeclaration") return namesIn(node.id);
-    if (node.type !== "VariableDeclaration") return [];
-    const names = node.declarations.flatMap(({ id }) => namesIn(id));
-    return node.kind === "var" ? names.filter((name) => !isTemporary(name)) : names;
+    return node.type === "VariableDeclaration" && node.kind !== "var" ? node.declarations.flatMap(declaredBy) : [];
   });
+  return new Set([...names, ...hoistedIn(program)]);
+}
+
+/** Returns the names that `var` declares outside of functions, also in blocks. The compiler's own variables are left out. */
+function hoistedIn(node: Node): readonly string[] {
+  if (isFunction(node) || node.type === "StaticBlock") return [];
+  if (node.type !== "VariableDeclaration" || node.kind !== "var") return childrenOf(node).flatMap(hoistedIn);
+  return node.declarations.flatMap(({ id, init }) => namesIn(id).filter((name) => init || !isTemporary(name)));
 }
 
 function localsOf(node: Node): ReadonlySet<string> {
@@ -87,9 +92,10 @@ const isScratch = (init: Node | null | undefined): boolean =>
 const isOwnObject = (init: Node | null | undefined): boolean =>
   init?.type === "NewExpression" && !/(Array|Map|Set)$/.test(rootOf(init.callee) ?? "");
 
-function changedBy(node: Node, hasGuards: boolean): readonly string[] {
+function changedBy(node: Node): readonly string[] {
   const target = targetOf(node);
-  if (target === undefined || (!hasGuards && propertyOf(target) === "lastIndex")) return [];
+  // A sticky regular expression gets its position before each use.
+  if (target === undefined || propertyOf(target) === "lastIndex") return [];
   return target.type === "MemberExpression" ? [rootOf(target) ?? ""] : namesIn(target);
 }
 

@@ -37,7 +37,7 @@ function byName<Price>(rows: readonly (readonly [names: string, price: Price])[]
 }
 
 const REPLACED =
-  "concat copyWithin exec fill flat flatMap includes indexOf join lastIndexOf match matchAll replace replaceAll setFloat16 setFloat32 setFloat64 slice sort splice split test toSorted";
+  "concat copyWithin exec fill flat flatMap includes indexOf join lastIndexOf match matchAll replace replaceAll setFloat16 setFloat32 setFloat64 slice sort splice split test toSorted writeDoubleBE writeDoubleLE writeFloatBE writeFloatLE";
 
 export const METHODS: ReadonlyMap<string, MethodPrice> = byName<MethodPrice>([
   ["at charAt charCodeAt clear codePointAt next pop return throw valueOf", {}],
@@ -75,6 +75,12 @@ export const REFUSED_METHODS: ReadonlySet<string> = new Set(
   words(`isWellFormed localeCompare normalize substr toLocaleLowerCase toLocaleString toLocaleUpperCase toWellFormed trimLeft
     trimRight`),
 );
+
+/** The built-in methods that read or change `lastIndex` of a regular expression, which is their receiver or first argument. */
+export const POSITIONED_METHODS: ReadonlyMap<string, "receiver" | "first"> = byName([
+  ["exec test", "receiver"],
+  ["match matchAll replace replaceAll", "first"],
+]);
 
 /**
  * The arrays of floats, which code with guards must not use. Their buffer shows the bits of a NaN, and V8's bits depend on the

@@ -7,11 +7,11 @@ export type Run = (...args: unknown[]) => unknown;
 
 /**
  * Instruments a function so that it counts its work, and returns the instrumented function. `source` is the source text of the
- * function.
+ * function, which can use `library` like an installed package.
  */
-export function countedFunction(source: string): Run {
-  const { code } = instrument(`const run = ${source};`, { file: "piece.js" });
-  return new Function("$prices", `${code.replace(/^import .*?;/, "")} return run;`)(prices);
+export function countedFunction(source: string, library?: object): Run {
+  const { code } = instrument(`import * as library from "library"; const run = ${source};`, { file: "piece.js" });
+  return new Function("$prices", "library", `${code.replace(/^import .*?;/gm, "")} return run;`)(prices, library);
 }
 
 export const plainFunction = (source: string): Run => new Function(`return ${source};`)();
