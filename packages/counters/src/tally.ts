@@ -2,6 +2,7 @@
 //
 // An op is a call, a pass of a loop, or comparable work: about 4 ns. Bytes are estimates of what V8 allocates on a 64-bit machine. They
 // include garbage, because the size of the live objects differs between replicas. No count depends on a clock or on the real heap.
+import { savePositions, setPositions } from "./positions.ts";
 
 export type Counter = "ops" | "bytes";
 
@@ -81,8 +82,6 @@ export class Tally {
    * arrays are slower, so array operations are charged more from then on.
    */
   hasSparseArrays = false;
-  /** The unit's own `lastIndex` of each regular expression that it has used. See `positioned` in `guards.ts`. */
-  positions: WeakMap<RegExp, number> | undefined = undefined;
   private readonly opsMax: number;
   private readonly bytesMax: number;
   /**
@@ -93,6 +92,7 @@ export class Tally {
   private readonly outer = running;
   private readonly outerOps = counters.ops;
   private readonly outerBytes = counters.bytes;
+  private readonly outerPositions = savePositions();
 
   /**
    * Starts counting the work and the memory of the running code, with the limits `opsMax` and `bytesMax`. `bytesMax` must be at
@@ -104,6 +104,7 @@ export class Tally {
     this.bytesMax = bytesMax;
     counters.ops = this.grantedOps = (opsMax < FIRST_SLICE_OPS ? opsMax : FIRST_SLICE_OPS) | 0;
     counters.bytes = bytesMax | 0;
+    setPositions();
     running = this;
   }
 
@@ -131,6 +132,7 @@ export class Tally {
     if (!isWithin || allocated > this.bytes) this.bytes = isWithin ? allocated : this.bytesMax;
     counters.ops = this.outerOps;
     counters.bytes = this.outerBytes;
+    setPositions(this.outerPositions);
     running = this.outer;
   }
 
@@ -172,11 +174,13 @@ export class Tally {
   rehearse<T>(run: () => T): T {
     const own = { ...this };
     const left = { ...counters };
+    const positions = savePositions();
     try {
       return run();
     } finally {
       Object.assign(this, own);
       Object.assign(counters, left);
+      setPositions(positions);
     }
   }
 

@@ -50,7 +50,8 @@ export async function importCounted<Exports = Record<string, unknown>>(file: URL
     // The module and the replica must share one copy of these packages, because the counters are in one of them.
     external: ["quorate", "@quorate/*"],
     plugins: [countModules(/./)],
-    banner: { js: "(function (module, require) {" },
+    // Without the directive, the mode would depend on a `tsconfig.json` that only some machines may have.
+    banner: { js: '(function (module, require) { "use strict";' },
     footer: { js: "})" },
   }).catch((failure: BuildFailure) => {
     const refusals = failure.errors?.filter(({ detail }) => detail instanceof UncountableError) ?? [];

@@ -24,6 +24,7 @@ import { CHANGING_METHODS } from "./table.ts";
 export function findKeptState(program: Program, found: (node: Node, name: string) => void): void {
   const kept = new Set<string>();
   const containers = new Set<string>();
+  const records = new Set<string>();
   for (const statement of program.body) {
     const node = declarationOf(statement);
     if (node.type === "ClassDeclaration" || node.type === "FunctionDeclaration")
@@ -36,13 +37,14 @@ export function findKeptState(program: Program, found: (node: Node, name: string
       for (const name of namesIn(id)) {
         kept.add(name);
         if (!isOwnObject(init)) containers.add(name);
+        if (id.type === "Identifier" && isRecord(init)) records.add(name);
       }
     }
   }
   const visit = (node: Node, locals: ReadonlySet<string> | undefined): void => {
     const names = node.type === "CallExpression" ? containers : kept;
     if (locals !== undefined)
-      for (const name of changedBy(node)) if (names.has(name) && !locals.has(name)) found(node, name);
+      for (const name of changedBy(node, records)) if (names.has(name) && !locals.has(name)) found(node, name);
     const inner = locals ?? (isFunction(node) ? localsOf(node) : undefined);
     for (const child of childrenOf(node)) visit(child, inner);
   };
@@ -92,11 +94,16 @@ const isScratch = (init: Node | null | undefined): boolean =>
 const isOwnObject = (init: Node | null | undefined): boolean =>
   init?.type === "NewExpression" && !/(Array|Map|Set)$/.test(rootOf(init.callee) ?? "");
 
-function changedBy(node: Node): readonly string[] {
+/** Whether the initializer of a variable makes an object that is certainly no regular expression. */
+const isRecord = (init: Node | null | undefined): boolean =>
+  init?.type === "ObjectExpression" || (init?.type === "NewExpression" && rootOf(init.callee) !== "RegExp");
+
+function changedBy(node: Node, records: ReadonlySet<string>): readonly string[] {
   const target = targetOf(node);
-  // A sticky regular expression gets its position before each use.
-  if (target === undefined || propertyOf(target) === "lastIndex") return [];
-  return target.type === "MemberExpression" ? [rootOf(target) ?? ""] : namesIn(target);
+  if (target?.type !== "MemberExpression") return namesIn(target);
+  // The position of a regular expression is no state: code sets it before each use, or it is reset for each unit of work.
+  const isOfRecord = target.object.type === "Identifier" && records.has(target.object.name);
+  return propertyOf(target) === "lastIndex" && !isOfRecord ? [] : [rootOf(target) ?? ""];
 }
 
 function targetOf(node: Node): Node | undefined {

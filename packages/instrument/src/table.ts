@@ -76,12 +76,6 @@ export const REFUSED_METHODS: ReadonlySet<string> = new Set(
     trimRight`),
 );
 
-/** The built-in methods that read or change `lastIndex` of a regular expression, which is their receiver or first argument. */
-export const POSITIONED_METHODS: ReadonlyMap<string, "receiver" | "first"> = byName([
-  ["exec test", "receiver"],
-  ["match matchAll replace replaceAll", "first"],
-]);
-
 /**
  * The arrays of floats, which code with guards must not use. Their buffer shows the bits of a NaN, and V8's bits depend on the
  * processor and on whether the code is optimized.

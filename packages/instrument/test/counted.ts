@@ -27,11 +27,11 @@ export interface Counts extends Readonly<Record<Counter, number>> {
  * Runs a function of counted code, with limits on its work (in ops of the work counter) and on the bytes that it allocates.
  * Returns its result, both counts, and which limit it exceeded, if any.
  */
-export function count(run: () => unknown, opsMax = 2 ** 40, bytesMax = 2 ** 30): Counts {
+export function count(run: (tally: Tally) => unknown, opsMax = 2 ** 40, bytesMax = 2 ** 30): Counts {
   const tally = new Tally({ exceeded: () => new Exceeded(), long() {} }, opsMax, bytesMax);
   let result: unknown;
   try {
-    result = run();
+    result = run(tally);
     tally.check();
   } catch (error) {
     if (!(error instanceof Exceeded)) throw error;

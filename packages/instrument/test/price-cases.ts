@@ -278,7 +278,6 @@ const BUFFERS_AND_GUARDS = [
   ...on(LIST, "x.some((each) => each === i)"),
   ...on("[() => 0]", "x[0]()", "x[0].call()"),
   ...on(TEXT, "x.split?.('')"),
-  ...on('"a"', block("const pattern = /a/g; return pattern.test(x);"), "x.replace(...[/a/y, ''])"),
   ...on("Buffer.alloc(8)", ...words("FloatBE FloatLE DoubleBE DoubleLE").map((type) => `x.write${type}(NaN)`)),
   ...GUARDED.flatMap((name) => on(`({ ${name}() {} })`, `x.${name}()`)),
 ];
