@@ -3,8 +3,6 @@
 // A guard charges nothing. Whether it throws never depends on earlier commands, so all replicas get the same result.
 import { keepPattern } from "./positions.ts";
 
-export { keepPattern };
-
 // biome-ignore lint/suspicious/noExplicitAny: counted code passes values of any type
 type Any = any;
 
@@ -67,8 +65,8 @@ function* objectsIn(root: unknown, seen: Set<object>): Generator<object> {
 
 /**
  * Examines the top-level variables of a file, when its top level has run. Throws if one holds an iterator or a generator, because
- * each use changes it. Passes each regular expression to `keepPattern`, also those among the values that the file has imported
- * from packages.
+ * each use changes it. Passes each regular expression to `keepPattern`, also those among the imported values, to which the
+ * file may have added one.
  */
 export function checkKept(file: string, variables: Readonly<Record<string, unknown>>, imported: unknown[]): void {
   const seen = new Set<object>();

@@ -10,10 +10,9 @@ export type Positions = readonly (readonly [pattern: RegExp, position: number])[
 
 const AT_START: Positions = [];
 
-/** Notes that a regular expression outlives the units of work, and returns it. Call this only while a module is loaded. */
-export function keepPattern(pattern: RegExp): RegExp {
+/** Notes that a regular expression outlives the units of work. Call this only while a module is loaded. */
+export function keepPattern(pattern: RegExp): void {
   if (pattern.global || pattern.sticky) kept.add(pattern);
-  return pattern;
 }
 
 export function savePositions(): Positions {

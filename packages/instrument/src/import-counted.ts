@@ -15,7 +15,11 @@ export function countModules(filter: RegExp): Plugin {
     name: "count-modules",
     setup(bundler) {
       bundler.onLoad({ filter }, async ({ path }) => {
-        if (!/\.m?[jt]s$/.test(path) || /[\\/]node_modules[\\/]/.test(path)) return undefined;
+        if (!/\.[cm]?[jt]sx?$/.test(path) || /[\\/]node_modules[\\/]/.test(path)) return undefined;
+        if (!/\.m?[jt]s$/.test(path))
+          throw new UncountableError(
+            `${path}: this type of file cannot be counted; use an ES module in a .ts or .js file`,
+          );
         return { contents: withInlineMap(instrument(await readFile(path, "utf8"), { file: path })), loader: "js" };
       });
     },

@@ -37,7 +37,7 @@ export function findKeptState(program: Program, found: (node: Node, name: string
       for (const name of namesIn(id)) {
         kept.add(name);
         if (!isOwnObject(init)) containers.add(name);
-        if (id.type === "Identifier" && isRecord(init)) records.add(name);
+        if (id.type === "Identifier" && init?.type === "ObjectExpression") records.add(name);
       }
     }
   }
@@ -93,10 +93,6 @@ const isScratch = (init: Node | null | undefined): boolean =>
  */
 const isOwnObject = (init: Node | null | undefined): boolean =>
   init?.type === "NewExpression" && !/(Array|Map|Set)$/.test(rootOf(init.callee) ?? "");
-
-/** Whether the initializer of a variable makes an object that is certainly no regular expression. */
-const isRecord = (init: Node | null | undefined): boolean =>
-  init?.type === "ObjectExpression" || (init?.type === "NewExpression" && rootOf(init.callee) !== "RegExp");
 
 function changedBy(node: Node, records: ReadonlySet<string>): readonly string[] {
   const target = targetOf(node);

@@ -30,8 +30,7 @@ const guarded = (source: string, hasByteStrings = false): string =>
   instrument(source, { file: "cases.js", hasByteStrings, onRefusals() {} }).code;
 
 it("each entry of the table and each price has a case", () => {
-  // A pattern at the top level gets a guard, which runs only once and so needs no case.
-  const source = `export const all = [/a/g, ${PRICE_CASES.map(sourceOf).join(",\n")}];`;
+  const source = `export const all = [${PRICE_CASES.map(sourceOf).join(",\n")}];`;
   const code = instrument(source, { file: "cases.js", hasGuards: false }).code + guarded(source);
   const isConstant = (name: string): boolean => /^(undefined|Infinity|NaN|Symbol\.iterator|\w+\.[A-Z]\w*)$/.test(name);
   const missing = [
