@@ -65,18 +65,18 @@ function* objectsIn(root: unknown, seen: Set<object>): Generator<object> {
 
 /**
  * Examines the top-level variables of a file, when its top level has run. Throws if one holds an iterator or a generator, because
- * each use changes it. Passes each regular expression to `keepPattern`, also those among the imported values, to which the
- * file may have added one.
+ * each use changes it. Passes each regular expression to `keepPattern`, also those among the values from packages.
  */
 export function checkKept(file: string, variables: Readonly<Record<string, unknown>>, imported: unknown[]): void {
   const seen = new Set<object>();
   for (const [name, root] of Object.entries(variables))
-    for (const value of objectsIn(root, seen)) {
-      if (value instanceof RegExp) keepPattern(value);
-      else if (value instanceof Iterator) {
+    for (const value of objectsIn(root, seen))
+      if (value instanceof Iterator) {
         const message = `${file}: '${name}' holds an iterator, which keeps state between commands; create it in the command`;
         throw Object.assign(new TypeError(message), { code: "uncountable" });
       }
-    }
-  for (const value of objectsIn(imported, seen)) if (value instanceof RegExp) keepPattern(value);
+  // Later files can still add patterns to these values. All files have run before this callback, and no command has.
+  void Promise.resolve().then(() => {
+    for (const value of objectsIn([variables, imported], new Set())) if (value instanceof RegExp) keepPattern(value);
+  });
 }
