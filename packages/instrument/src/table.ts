@@ -47,8 +47,11 @@ export const METHODS: ReadonlyMap<string, MethodPrice> = byName<MethodPrice>([
   ["endsWith startsWith", { first: ["read"] }],
   ["add getOrInsert getOrInsertComputed", { receiver: "grown", first: ["key"] }],
   ["set", { receiver: "grown", first: ["key", "moved"] }],
-  ["difference intersection isDisjointFrom isSubsetOf isSupersetOf symmetricDifference union", { receiver: "own" }],
-  ["drop resize take toArray transfer transferToFixedLength", { receiver: "own" }],
+  [
+    "difference intersection isDisjointFrom isSubsetOf isSupersetOf symmetricDifference union",
+    { receiver: "notBuiltIn" },
+  ],
+  ["drop resize take toArray transfer transferToFixedLength", { receiver: "notBuiltIn" }],
   ["toBase64 toHex", { receiver: "read", result: "made" }],
   ["encodeInto setFromBase64 setFromHex", { first: ["passed"] }],
   ["push", { bytesForEach: 20 }],

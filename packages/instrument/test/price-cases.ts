@@ -38,7 +38,7 @@ const repeatedKeys = (count: number): string => `{
 }`;
 
 /** The methods that throw on a built-in object, and so run only on an object of the module. */
-const GUARDED = [...METHODS].flatMap(([name, { receiver }]) => (receiver === "own" ? name : []));
+const GUARDED = [...METHODS].flatMap(([name, { receiver }]) => (receiver === "notBuiltIn" ? name : []));
 
 const OPERATORS = [
   ...on([TEXT, WIDE], "x + i", `\`\${x}\${i}\``, `String.raw\`\${x}\${i}\``, "x.concat(i)", "[...x]"),
