@@ -15,9 +15,10 @@ const ownValuesOf = (holder: object, isWanted: (key: string | symbol) => boolean
     isWanted(key) ? [Object.getOwnPropertyDescriptor(holder, key)?.value] : [],
   );
 
+const GLOBALS: Any = globalThis;
 const CLASSES: readonly Any[] = [
   ...[Array, Map, Set, WeakMap, WeakSet, ArrayBuffer, Uint8Array, Object.getPrototypeOf(Uint8Array)],
-  ...[Function, Iterator, RegExp, String, Number, BigInt, TextEncoder, TextDecoder],
+  ...[Function, Iterator, RegExp, String, Number, BigInt, GLOBALS.TextEncoder, GLOBALS.TextDecoder],
 ];
 
 /** The built-in methods that the build must see by name, because it charges for them, checks them or refuses them. */
@@ -25,7 +26,7 @@ const BUILT_IN_METHODS = new Set(CLASSES.flatMap(({ prototype }) => ownValuesOf(
 for (const bits of [16, 32, 64] as const) BUILT_IN_METHODS.add(DataView.prototype[`setFloat${bits}`]);
 // A browser has no `Buffer`.
 for (const type of ["FloatBE", "FloatLE", "DoubleBE", "DoubleLE"])
-  BUILT_IN_METHODS.add((globalThis as Any).Buffer?.prototype[`write${type}`]);
+  BUILT_IN_METHODS.add(GLOBALS.Buffer?.prototype[`write${type}`]);
 // `value[Symbol.iterator]()` has no other spelling, and takes constant time.
 for (const { prototype } of CLASSES) BUILT_IN_METHODS.delete(prototype[Symbol.iterator]);
 
@@ -48,19 +49,39 @@ export function methodAt(value: Any, key: Any): Any {
   return BUILT_IN_HOLDERS.has(value) ? refuseCall(method) : Function.prototype.bind.call(method, value);
 }
 
-/** Yields the objects that are reachable from `root` and not in `seen`. Closures and private fields are out of reach. */
-function* objectsIn(root: unknown, seen: Set<object>): Generator<object> {
+/** Returns the values inside an object. */
+function partsOf(value: object): readonly unknown[] {
+  if (ArrayBuffer.isView(value)) return [];
+  if (Array.isArray(value)) return Object.values(value);
+  // The prototype of a generator function inherits from `Iterator`, but has no position.
+  const fields = ownValuesOf(value, (key) => key !== "prototype");
+  return value instanceof Map || value instanceof Set ? [...fields, ...value] : fields;
+}
+
+/**
+ * Calls `visit` with each object that is reachable from `root` and not in `seen`. Closures and private fields are out of reach. So
+ * is an object that throws when it is examined, as a `Proxy` of a package can.
+ */
+function visitObjects(root: unknown, seen: Set<object>, visit: (value: object) => void): void {
   const waiting = [root];
   while (waiting.length > 0) {
     const value = waiting.pop();
-    if (!isObject(value) || ArrayBuffer.isView(value) || seen.has(value)) continue;
+    if (!isObject(value) || seen.has(value)) continue;
     seen.add(value);
-    yield value;
-    if (value instanceof Map || value instanceof Set) for (const entry of value) waiting.push(entry);
-    // The prototype of a generator function inherits from `Iterator`, but has no position.
-    const parts = Array.isArray(value) ? Object.values(value) : ownValuesOf(value, (key) => key !== "prototype");
-    for (const part of parts) if (isObject(part)) waiting.push(part);
+    try {
+      visit(value);
+      for (const part of partsOf(value)) if (isObject(part)) waiting.push(part);
+    } catch {}
   }
+}
+
+/** The top-level values of all files that were loaded so far. */
+const roots: unknown[] = [];
+let isListingDue = false;
+
+function listPatterns(): void {
+  isListingDue = false;
+  visitObjects(roots, new Set(), (value) => value instanceof RegExp && keepPattern(value));
 }
 
 /**
@@ -69,14 +90,15 @@ function* objectsIn(root: unknown, seen: Set<object>): Generator<object> {
  */
 export function checkKept(file: string, variables: Readonly<Record<string, unknown>>, imported: unknown[]): void {
   const seen = new Set<object>();
-  for (const [name, root] of Object.entries(variables))
-    for (const value of objectsIn(root, seen))
-      if (value instanceof Iterator) {
-        const message = `${file}: '${name}' holds an iterator, which keeps state between commands; create it in the command`;
-        throw Object.assign(new TypeError(message), { code: "uncountable" });
-      }
-  // Later files can still add patterns to these values. All files have run before this callback, and no command has.
-  void Promise.resolve().then(() => {
-    for (const value of objectsIn([variables, imported], new Set())) if (value instanceof RegExp) keepPattern(value);
-  });
+  for (const [name, root] of Object.entries(variables)) {
+    let hasIterator = false;
+    visitObjects(root, seen, (value) => (hasIterator ||= value instanceof Iterator));
+    if (!hasIterator) continue;
+    const message = `${file}: '${name}' holds an iterator, which keeps state between commands; create it in the command`;
+    throw Object.assign(new TypeError(message), { code: "uncountable" });
+  }
+  // A file can add a pattern to a value of an earlier file. So all values are listed again after each run of files.
+  roots.push(variables, imported);
+  if (!isListingDue) void Promise.resolve().then(listPatterns);
+  isListingDue = true;
 }
