@@ -3,7 +3,7 @@ import { chmodSync, cpSync, existsSync, readdirSync, readFileSync, writeFileSync
 import { join } from "node:path";
 import { atEnd, freePorts, pause } from "@quorate/test-kit";
 import type { Suite } from "./suite.ts";
-import { patroni } from "./tools.ts";
+import { PATRONI_PYTHON, patroni } from "./tools.ts";
 
 const POSTGRES = "/usr/lib/postgresql";
 
@@ -47,7 +47,7 @@ export async function patroniSuite(suite: Suite): Promise<void> {
       await pause(1000);
     });
     const environment = ["env", `HOME=${folder}`, `PYTHONPATH=${join(folder, "python")}`];
-    return suite.background(`p${at}`, [...asUser, ...environment, "/usr/bin/python3", "-m", "patroni", `${at}.yml`]);
+    return suite.background(`p${at}`, [...asUser, ...environment, PATRONI_PYTHON, "-m", "patroni", `${at}.yml`]);
   };
   const sql = (at: number, query: string): Promise<string> =>
     suite.line([join(programs, "psql"), "-At", "-h127.0.0.1", `-p${ports[2 + at]}`, "-Upostgres", "-c", query]);

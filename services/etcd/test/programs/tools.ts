@@ -97,6 +97,9 @@ export function kubernetes(program: "kube-apiserver" | "kube-controller-manager"
   return installed(`conda/bin/${program}`, install);
 }
 
+/** The Python that runs Patroni. It is the system's, because Patroni runs as a user who may not reach the one on the `PATH`. */
+export const PATRONI_PYTHON = "/usr/bin/python3";
+
 /** Installs Patroni on first use, and returns the folder to put on PYTHONPATH. */
 export const patroni = (): string =>
   installed("patroni", (target) =>
@@ -105,6 +108,8 @@ export const patroni = (): string =>
       "python3",
       "-m",
       "pip",
+      "--python",
+      PATRONI_PYTHON,
       "install",
       "-q",
       "--target",
