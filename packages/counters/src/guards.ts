@@ -1,6 +1,7 @@
 // Guards against the mistakes of a module that its source text does not show. Only counted code calls this file.
 //
-// A guard charges nothing. Whether it throws never depends on earlier commands, so all replicas get the same result.
+// A guard is a check that the build inserts, and that charges no work or memory. Whether a guard throws never depends on earlier
+// commands, so all replicas get the same result.
 import { keepPattern } from "./positions.ts";
 
 // biome-ignore lint/suspicious/noExplicitAny: counted code passes values of any type
@@ -24,10 +25,10 @@ const CLASSES: readonly Any[] = [
 /** The built-in methods that the build must see by name, because it charges for them, checks them or refuses them. */
 const BUILT_IN_METHODS = new Set(CLASSES.flatMap(({ prototype }) => ownValuesOf(prototype, () => true)));
 for (const bits of [16, 32, 64] as const) BUILT_IN_METHODS.add(DataView.prototype[`setFloat${bits}`]);
-// A browser has no `Buffer`.
+// `Buffer` is optional, because this package also runs in browsers.
 for (const type of ["FloatBE", "FloatLE", "DoubleBE", "DoubleLE"])
   BUILT_IN_METHODS.add(GLOBALS.Buffer?.prototype[`write${type}`]);
-// `value[Symbol.iterator]()` has no other spelling, and takes constant time.
+// These methods stay allowed, because code can call them only with a computed key, and they take constant time.
 for (const { prototype } of CLASSES) BUILT_IN_METHODS.delete(prototype[Symbol.iterator]);
 
 /** The objects that a client can reach in `table[kind][name](…)`, with the kind `constructor` or `__proto__`. */
@@ -59,8 +60,8 @@ function partsOf(value: object): readonly unknown[] {
 }
 
 /**
- * Calls `visit` with each object that is reachable from `root` and not in `seen`. Closures and private fields are out of reach. So
- * is an object that throws when it is examined, as a `Proxy` of a package can.
+ * Calls `visit` with each object that is reachable from `root` and not in `seen`. JavaScript offers no access to the variables of
+ * a closure or to private fields, so the search misses their values.
  */
 function visitObjects(root: unknown, seen: Set<object>, visit: (value: object) => void): void {
   const waiting = [root];
@@ -71,7 +72,9 @@ function visitObjects(root: unknown, seen: Set<object>, visit: (value: object) =
     try {
       visit(value);
       for (const part of partsOf(value)) if (isObject(part)) waiting.push(part);
-    } catch {}
+    } catch {
+      // A `Proxy` of a package can throw when it is examined. The module must still load, so the search skips that object.
+    }
   }
 }
 
@@ -97,7 +100,8 @@ export function checkKept(file: string, variables: Readonly<Record<string, unkno
     const message = `${file}: '${name}' holds an iterator, which keeps state between commands; create it in the command`;
     throw Object.assign(new TypeError(message), { code: "uncountable" });
   }
-  // A file can add a pattern to a value of an earlier file. So all values are listed again after each run of files.
+  // A file can add a pattern to a value of an earlier file. So the search for patterns waits until the files that load
+  // synchronously have run, and then covers the values of all files.
   roots.push(variables, imported);
   if (!isListingDue) void Promise.resolve().then(listPatterns);
   isListingDue = true;

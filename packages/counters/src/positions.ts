@@ -10,7 +10,7 @@ export type Positions = readonly (readonly [pattern: RegExp, position: number])[
 
 const AT_START: Positions = [];
 
-/** Notes that a regular expression outlives the units of work. Call this once, after its module is loaded. */
+/** Registers a regular expression that outlives the units of work, so that each unit starts with a `lastIndex` of 0 in it. */
 export function keepPattern(pattern: RegExp): void {
   if (pattern.global || pattern.sticky) kept.add(pattern);
 }

@@ -2,7 +2,7 @@
 // for example after a restart. The counts would then differ too, and a command near a limit would split the cluster.
 //
 // The search cannot see state inside an object that changes itself, or inside a closure. The tests that compare counts find that.
-// `guards.ts` of `@quorate/counters` deals with iterators and regular expressions.
+// At run time, `guards.ts` of `@quorate/counters` refuses top-level iterators, and registers regular expressions to be reset.
 import type { Program } from "acorn";
 import {
   childrenOf,
@@ -97,7 +97,8 @@ const isOwnObject = (init: Node | null | undefined): boolean =>
 function changedBy(node: Node, records: ReadonlySet<string>): readonly string[] {
   const target = targetOf(node);
   if (target?.type !== "MemberExpression") return namesIn(target);
-  // The position of a regular expression is no state: code sets it before each use, or it is reset for each unit of work.
+  // Code may set `lastIndex` of a regular expression. Quorate's own modules set it before each use, and for other modules each
+  // unit of work resets it.
   const isOfRecord = target.object.type === "Identifier" && records.has(target.object.name);
   return propertyOf(target) === "lastIndex" && !isOfRecord ? [] : [rootOf(target) ?? ""];
 }

@@ -97,7 +97,10 @@ export function kubernetes(program: "kube-apiserver" | "kube-controller-manager"
   return installed(`conda/bin/${program}`, install);
 }
 
-/** The Python that runs Patroni. It is the system's, because Patroni runs as a user who may not reach the one on the `PATH`. */
+/**
+ * The Python interpreter for Patroni. If the test runs as root, it starts Patroni under an unprivileged account. That account may
+ * lack the permission to execute the interpreter on the `PATH`, so Patroni uses the interpreter of the system.
+ */
 export const PATRONI_PYTHON = "/usr/bin/python3";
 
 /** Installs Patroni on first use, and returns the folder to put on PYTHONPATH. */
