@@ -89,7 +89,7 @@ function listPatterns(): void {
 
 /**
  * Examines the top-level variables of a file, when its top level has run. Throws if one holds an iterator or a generator, because
- * each use changes it. Passes each regular expression to `keepPattern`, also those among the values from packages.
+ * each use changes it. Passes each regular expression to `keepPattern`, also those in the named imports from packages.
  */
 export function checkKept(file: string, variables: Readonly<Record<string, unknown>>, imported: unknown[]): void {
   const seen = new Set<object>();
