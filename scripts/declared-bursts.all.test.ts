@@ -3,13 +3,10 @@
 // event loop may start much more of a burst than its time limits allow.
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
-import { connect, type Socket } from "node:net";
-import { type ClientServer, SILENT, tokenHash } from "@quorate/server";
-import { atEnd, RespClient, type SlowSteps, useSlowSteps, waitUntil } from "@quorate/test-kit";
+import type { Socket } from "node:net";
+import { atEnd, RespClient, useSlowSteps, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
-import { openServers } from "../packages/node/src/run/create-replica.ts";
-import { createLocalCluster } from "../packages/node/src/run/local-cluster.ts";
-import { HOST, head, ignore, join, times, wsFrame, wsJson } from "../packages/node/test/overload/wire.ts";
+import { HOST, ignore, join, times, wsFrame, wsJson } from "../packages/node/test/overload/wire.ts";
 import { Call } from "../services/etcd/src/server/call.ts";
 import { EtcdMetrics } from "../services/etcd/src/server/etcd-metrics.ts";
 import { EtcdClient } from "../services/etcd/src/wire/client.ts";
@@ -19,16 +16,20 @@ import { ROUTES } from "../services/http/src/routes.ts";
 import { socketRequest } from "../services/http/src/schemas.ts";
 import { Caller } from "../services/ledger/src/rpc/caller.ts";
 import { OTHERS, SENDS } from "../services/ledger/src/rpc/methods.ts";
-import { RedisProxy } from "../services/redis/src/proxy/proxy.ts";
 import { Requests } from "../services/redis/src/proxy/requests.ts";
 import { SERVER_COMMANDS } from "../services/redis/src/server/router.ts";
+import {
+  open,
+  openAllServers,
+  openWebSocket,
+  request,
+  STEP_MS,
+  STEPS_MAX,
+  slowDown,
+  TOKEN,
+} from "./testing/all-servers.ts";
 
-const TOKEN = "t".repeat(32);
-const BEARER = `Authorization: Bearer ${TOKEN}`;
 const BURST = 96;
-const STEP_MS = 5;
-/** A turn has 50 ms for short requests, 10 ms for the lanes, and 50 ms for the shared work queue. Each of them finishes its last step. */
-const STEPS_MAX = 110 / STEP_MS + 6;
 
 interface Closable {
   readonly destroyed: boolean;
@@ -36,17 +37,7 @@ interface Closable {
 }
 
 async function openReplica() {
-  const listen = { host: HOST, port: 0 };
-  let servers: readonly ClientServer[] = [];
-  const cluster = await createLocalCluster({
-    ...{ replicas: 1, durability: "memory", services: { ledger: { chainId: 1337 } } },
-    users: [["root", "TOKENHASH", tokenHash(TOKEN), "+@all"]],
-    openServers: async (replica) =>
-      (servers = await openServers(replica, { redis: { listen }, http: { listen }, etcd: { listen } })),
-  });
-  atEnd(() => cluster.close());
-  const portOf = (service: string): number =>
-    Number(servers.find(({ name }) => name === service)!.address.split(":")[1]);
+  const { portOf } = await openAllServers();
   const steps = useSlowSteps(STEP_MS);
   /** `send` returns its connections. The server can close them early. */
   async function expectTurns(name: string, send: () => Promise<readonly Closable[]>): Promise<void> {
@@ -59,39 +50,6 @@ async function openReplica() {
   }
   return { expectTurns, portOf, steps };
 }
-
-/** Makes each call of a method a step, until the test ends. */
-function slowDown<Name extends string>(
-  steps: SlowSteps,
-  object: Record<Name, (...all: never[]) => unknown>,
-  name: Name,
-) {
-  const original = object[name];
-  const slow = function (this: unknown, ...all: never[]): unknown {
-    // An etcd call whose connection has closed only throws.
-    if (!(this instanceof Call && this.isOver)) steps.step();
-    return original.apply(this, all);
-  };
-  object[name] = Object.defineProperty(slow, "length", { value: original.length });
-  atEnd(() => (object[name] = original));
-}
-
-async function open(port: number, first?: string): Promise<Socket> {
-  const socket = connect(port, HOST).on("error", ignore);
-  atEnd(() => socket.destroy());
-  if (first === undefined) await once(socket, "connect");
-  else await Promise.all([once(socket, "data"), socket.write(first)]);
-  return socket.resume();
-}
-
-function openWebSocket(port: number, path: string): Promise<Socket> {
-  const key = `Sec-WebSocket-Key: ${"A".repeat(22)}==`;
-  const upgrade = ["Upgrade: websocket", "Connection: Upgrade", "Sec-WebSocket-Version: 13", key];
-  return open(port, head(`GET ${path}`, undefined, BEARER, ...upgrade));
-}
-
-const request = (line: string, body: string): string =>
-  head(line, undefined, BEARER, "Content-Type: application/json", `Content-Length: ${body.length}`) + body;
 
 function send(socket: Socket, bytes: string | Buffer): readonly Socket[] {
   socket.write(bytes);
@@ -168,12 +126,14 @@ it("a server command does not wait for the bursts of all connections of another 
   const signIn = `AUTH ${TOKEN}\r\n`;
   const floods = await Promise.all(times(BURST, () => open(portOf("redis"), signIn)));
   const stranger = await RespClient.connect(portOf("redis"));
+  const token = "o".repeat(32);
+  floods[0]!.write(`USER.SET other TOKEN ${token} +@all\r\n`);
+  await once(floods[0]!, "data");
   slowDown(steps, SERVER_COMMANDS.get("INFO")!, "run");
   for (const socket of floods) socket.write("INFO server\r\n".repeat(10));
   await waitUntil(() => steps.count > 2 * BURST);
   const before = steps.count;
-  stranger.send(["AUTH", TOKEN]);
-  await stranger.replies(1);
+  expect(await stranger.run("AUTH", token)).toBe("OK");
   expect(steps.count - before).toBeLessThan(BURST / 2);
 });
 
@@ -216,10 +176,7 @@ it("each method of JSON-RPC takes turns, in a batch and in messages of its own",
 
 it("the clients of the proxy take turns, and get all their replies", async () => {
   const { portOf, steps } = await openReplica();
-  const proxy = new RedisProxy({ addresses: [{ host: HOST, port: portOf("redis") }], tls: false, logger: SILENT });
-  const port = await proxy.listen({ host: HOST, port: 0 });
-  atEnd(() => proxy.close());
-  const clients = await Promise.all(times(BURST, () => RespClient.connect(port)));
+  const clients = await Promise.all(times(BURST, () => RespClient.connect(portOf("proxy"))));
   for (const client of clients) client.send(["AUTH", TOKEN]);
   for (const client of clients) await client.replies(1);
   slowDown(steps, Requests.prototype, "add");

@@ -24,7 +24,8 @@ describe("Connection", () => {
       fc.property(fc.array(step, { maxLength: 40 }), (steps) => {
         const manual = new ManualReplica(createSoloReplica());
         let heldBytes = 0;
-        const client = { hold: (bytes: number): void => void (heldBytes += bytes) } as GatedClient;
+        const hold = (bytes: number): void => void (heldBytes += bytes);
+        const client = { hold, hasTime: () => true } as GatedClient;
         const { connection, answers, answer } = connect(manual.replica, { client });
         let isWoken = false;
         Object.defineProperty(connection.handlers[0], "hasOpenWrites", { get: () => isWoken });

@@ -91,6 +91,19 @@ it("quick steps of work do not each wait for a slice of their owner's input", as
   expect([slices, client.hasWaitingInput]).toEqual([before, true]);
 });
 
+it("slices of work shrink with the number of waiting connections, so that a lone request of the same owner gets its turn soon", async () => {
+  let now = 0;
+  const clock = vi.spyOn(performance, "now").mockImplementation(() => now);
+  atEnd(() => clock.mockRestore());
+  const turns = new Turns(ignore);
+  const takeTurn = (): void => {
+    while (turns.hasTime(true)) now += 1 / 16;
+  };
+  for (let at = 0; at < 1000; at++) turns.add({ isDivisible: true, takeTurn }, "work");
+  const waitedMs = await new Promise((resolve) => turns.add({ takeTurn: () => resolve(now) }, "work"));
+  expect(waitedMs).toBeLessThan(300);
+});
+
 it.each(["a broken record", "a second handshake"])("a TLS connection is closed after %s", async (fault) => {
   const { address, pair } = await openGate({ server: tlsServer() });
   const tcp = connect(address).on("error", ignore);
@@ -238,6 +251,17 @@ describe("the account", () => {
     near.on("data", () => near.write(Buffer.alloc(2_000_000)));
     far.write(BYTES);
     await expect.poll(() => reasons).toEqual(["memory"]);
+  });
+
+  it.each([false, true])("counts the overhead of each unsent write until it is sent (TLS: %s)", async (isTls) => {
+    const { address, gate, pair } = await openGate(isTls ? { server: tlsServer() } : {});
+    const { far, near } = await (isTls ? pair(connectTls({ ...address, ...TLS }), "secureConnection") : pair());
+    near.cork();
+    for (let at = 0; at < 1000; at++) near.write("x");
+    expect(gate.memory.bytes).toBeGreaterThan(400 * 1000);
+    far.resume();
+    near.uncork();
+    await expect.poll(() => gate.memory.bytes).toBe(0);
   });
 });
 

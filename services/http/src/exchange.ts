@@ -195,8 +195,21 @@ export class Exchange {
     return (this.header("content-type") ?? "").split(";")[0]!.trim().toLowerCase();
   }
 
+  /** Resolves in the client's next turn. Rejects if the client has disconnected, because it may repeat the request elsewhere. */
+  async nextTurn(): Promise<void> {
+    await this.client.nextTurn();
+    if (this.client.isClosed) throw new ClientGone("the client disconnected during its request");
+  }
+
+  /** Returns the request body in a turn of the client. The body may have waited in the stream, for example during a sign-in. */
+  async body(): Promise<Buffer> {
+    const body = await this.#readBody();
+    if (!this.client.hasTime(body.length)) await this.nextTurn();
+    return body;
+  }
+
   /** Reads the request body. It refuses a body that exceeds the size limits, so it never holds more than they allow. */
-  body(): Promise<Buffer> {
+  #readBody(): Promise<Buffer> {
     const { limits } = this.server;
     const { request, response } = this;
     const encoding = this.header("content-encoding") ?? "identity";

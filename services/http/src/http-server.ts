@@ -274,6 +274,8 @@ class HttpServer implements ClientServer {
     }
     await admitted.turn;
     if (response.socket === null && !socket.destroyed) await assignedOrClosed(response, socket);
+    // A pipelined request begins when the previous one ends, even if it is only refused.
+    if (!exchange.client.hasTime()) await exchange.client.nextTurn();
     // Node.js still parses requests after `#refuseBytes` has told the client that they were not applied.
     if (socket.writable) {
       const began = performance.now();
@@ -328,8 +330,8 @@ class HttpServer implements ClientServer {
     const isLoading = route.isPublicWhileLoading === true && exchange.server.replica.usersRevision === undefined;
     exchange.need = isLoading ? "none" : route.need;
     if (exchange.need !== "none") exchange.signIn = await this.#authenticate(exchange, false);
-    // A pipelined request begins when the previous one ends, and all requests that wait for one password continue together.
-    if (!exchange.client.hasTime()) await nextTurn(exchange);
+    // All requests that wait for one password continue together.
+    if (!exchange.client.hasTime()) await exchange.nextTurn();
     checkNeed(exchange);
     await route.handle(exchange);
   }
@@ -371,8 +373,10 @@ class HttpServer implements ClientServer {
     }
   }
 
-  #sendError(exchange: Exchange, error: unknown): void {
-    const { response, request } = exchange;
+  async #sendError(exchange: Exchange, error: unknown): Promise<void> {
+    const { client, response, request } = exchange;
+    // Many requests can fail together, for example with one wrong password.
+    if (!client.hasTime()) await client.nextTurn();
     if (error instanceof ClientGone) response.destroy();
     else if (error instanceof HttpProblem) exchange.sendProblem(error);
     else {
@@ -417,7 +421,7 @@ class HttpServer implements ClientServer {
           request,
         );
       const serve = await this.#admitSocket(exchange);
-      if (!exchange.client.hasTime()) await nextTurn(exchange);
+      if (!exchange.client.hasTime()) await exchange.nextTurn();
       this.#connections.begin(socket);
       exchange.response.detachSocket(socket);
       socket.setTimeout(0);
@@ -432,7 +436,7 @@ class HttpServer implements ClientServer {
         if (this.#closing !== undefined) client.end();
       });
     } catch (error) {
-      this.#sendError(exchange, error);
+      await this.#sendError(exchange, error);
     }
   }
 
@@ -515,11 +519,6 @@ class HttpServer implements ClientServer {
       "Access-Control-Max-Age": "600",
     };
   }
-}
-
-async function nextTurn({ client }: Exchange): Promise<void> {
-  await client.nextTurn();
-  if (client.isClosed) throw new ClientGone();
 }
 
 /**

@@ -1,7 +1,7 @@
 // A WebSocket at `/v1/tunnels/NAME` carries one connection of another server of this replica, for clients that cannot open a
 // socket. The bytes pass unchanged, so that server signs the client in, and applies its permissions and limits.
 import type { Socket } from "node:net";
-import type { Tunnel } from "@quorate/server";
+import { gatedClient, type Tunnel } from "@quorate/server";
 import { createWebSocketStream, type WebSocket } from "ws";
 import type { ServerContext } from "./exchange.ts";
 import { problem } from "./problem.ts";
@@ -34,6 +34,7 @@ export class TunnelClient {
   constructor(tunnel: Tunnel, socket: WebSocket, carrier: Socket, { limits }: ServerContext) {
     this.#socket = socket;
     const stream = createWebSocketStream(socket);
+    gatedClient(carrier).countWrites(stream);
     const connection = tunnel.accept(stream, carrier);
     // Close the socket unless the client signs in, because otherwise clients without credentials could hold all WebSockets. A
     // client that signs out gets the same time again.

@@ -16,6 +16,7 @@ import type { Audit } from "../audit.ts";
 import type { GatedClient } from "../gate/gated-client.ts";
 import type { Words } from "../replica-api.ts";
 import type { RunningReplica } from "../running-replica.ts";
+import type { ClientAtGate } from "./connection-turns.ts";
 import { type Answer, Entry, type LocalOptions, type Make, type RunOptions } from "./entry.ts";
 import { NO_AUTH } from "./errors.ts";
 import type { ConnectionHandler } from "./extension.ts";
@@ -43,15 +44,15 @@ export const DEFAULT_DEADLINE_MS = 10_000;
 export interface ConnectionOptions {
   readonly replica: RunningReplica;
   readonly access: Access;
-  /** The network connection of the client. `signIn` admits it at the gate, and its account counts waiting replies. */
+  /** The network connection of the client. `signIn` admits it at the gate. It is also the first value of `Connection.client`. */
   readonly client?: GatedClient;
   readonly limits?: ConnectionLimits | undefined;
   /** The time-out of a command. After it, an unanswered command is answered with an error. */
   readonly deadlineMs?: number | undefined;
   readonly audit?: Audit;
   /**
-   * Called when the connection has stopped pausing for an overloaded replica, so that the server can resume reading from the
-   * client.
+   * Called when the connection has stopped pausing for an overloaded replica or for its turn, so that the server can resume reading
+   * from the client.
    */
   readonly onRested?: () => void;
   /** Called for an unexpected exception. The request has failed, and the replica continues. */
@@ -74,9 +75,14 @@ export class Connection {
   stale = false;
   /** The client's current sign-in. A server sets it directly if the client has authenticated in another way than by `signIn`. */
   signedIn: SignIn = NO_SIGN_IN;
+  /**
+   * The client in whose turns the commands start and are answered, and whose memory includes the waiting replies. A server that
+   * signs its clients in by itself sets it directly, while the connection has no command.
+   */
+  client: ClientAtGate | undefined;
   readonly #replica: RunningReplica;
   readonly #access: Access;
-  readonly #client: GatedClient | undefined;
+  readonly #gated: GatedClient | undefined;
   readonly #limits: ConnectionLimits;
   readonly #audit: Audit | undefined;
   readonly #pipeline: Pipeline;
@@ -88,11 +94,11 @@ export class Connection {
     const { client, onBroken, onDefect = ignore, onRested = ignore } = options;
     this.#replica = replica;
     this.#access = access;
-    this.#client = client;
+    this.client = this.#gated = client;
     this.#limits = limits;
     this.#audit = audit;
     const start = (entry: Entry): void => this.#start(entry);
-    const pipeline = new Pipeline({ replica, client, deadlineMs, settings: this, start, onBroken, onDefect, onRested });
+    const pipeline = new Pipeline({ replica, deadlineMs, settings: this, start, onBroken, onDefect, onRested });
     this.#pipeline = pipeline;
     pipeline.handlers = replica.connections.handlerFactories.map((create) =>
       create({ access, connection: this, pipeline }),
@@ -107,7 +113,7 @@ export class Connection {
   /** Signs in a user that needs no secret, such as the user of a client certificate. Undefined signs out. */
   set user(name: string | undefined) {
     this.signedIn = name === undefined ? NO_SIGN_IN : this.#access.signedIn(name, true);
-    if (name !== undefined) this.#client?.admit(name);
+    if (name !== undefined) this.#gated?.admit(name);
   }
 
   /**
@@ -229,6 +235,14 @@ export class Connection {
     return this.pendingCount * 2 <= this.#limits.pendingMax && this.pendingBytes * 2 <= this.#limits.pendingBytesMax;
   }
 
+  /**
+   * Whether the gate has time for another request of this connection. If not, `onRested` is called in the client's next turn. A server
+   * asks that before it parses a request that has waited in the server's own buffer.
+   */
+  hasTime(): boolean {
+    return this.#pipeline.hasTime();
+  }
+
   /** Only a connection with a command in the replica pauses, because its outcome is certain to come, and to wake the connection. */
   #crowdsWith(count: number): boolean {
     if (this.pendingCount < count || !this.#pipeline.awaitsReplica) return false;
@@ -261,17 +275,17 @@ export class Connection {
    */
   signIn(user: string | undefined, secret: string): Promise<boolean> {
     const check = this.#signIn(user, secret);
-    return this.#client?.signingIn(check) ?? check;
+    return this.#gated?.signingIn(check) ?? check;
   }
 
   async #signIn(user: string | undefined, secret: string): Promise<boolean> {
     const isConfirmed = await this.#access.catchUp();
-    const name = await this.#access.signIn(user, secret, this.#client);
+    const name = await this.#access.signIn(user, secret, this.#gated);
     if (name === undefined) this.#audit?.("a sign-in failed", { user });
     else {
       this.#countFor(name);
       this.signedIn = this.#access.signedIn(name, isConfirmed);
-      this.#client?.admit(name);
+      this.#gated?.admit(name);
     }
     return name !== undefined;
   }
@@ -299,7 +313,7 @@ export class Connection {
    */
   wait(members: number, timeoutMs: number): Promise<number> {
     const { closing: signal, lastWrite: block, lastWriteIndex: index } = this.#pipeline;
-    return waitForWitnesses({ replica: this.#replica, block, index, members, timeoutMs, signal });
+    return waitForWitnesses({ replica: this.#replica, client: this.client, block, index, members, timeoutMs, signal });
   }
 
   /** Closes the connection, and answers all unanswered commands with an error. May be called twice. */

@@ -54,6 +54,8 @@ export interface RunOptions {
   readonly finish?: Finish;
   /** Whether later commands wait until this one has its reply. */
   readonly holdsLater?: boolean;
+  /** Called in the commit that applies this write, before its changes are reported. The answer can follow much later. */
+  readonly onCommit?: (index: CommitIndex) => void;
   /** Called when all earlier commands have started, and before this one does. */
   readonly onStart?: () => void;
 }

@@ -7,6 +7,8 @@
 //   writes, such as a blocking command that a write of this connection has woken.
 // - A command that follows an unanswered read enters the log after that read was answered, unless the read is in the log too.
 // - No read overtakes an earlier command by a faster path, because it could see an older state than that command.
+// - An answer that has waited takes a turn at the gate. So do a stale read, and a command that starts behind an unanswered one. Any
+//   other command starts in the turn of its request, or in that of the previous answer.
 // - A reply that waits counts as memory of the client. A command that stays in the replica after its answer counts in `abandoned.ts`.
 // - A command without a reply in time gets an error that says whether it may have been applied. That time excludes large
 //   commands, and a backlog with which the replica makes progress.
@@ -29,9 +31,9 @@ import {
   type TableEntry,
 } from "@quorate/machine";
 import { speaksFor } from "../access/signed-command-mode.ts";
-import type { GatedClient } from "../gate/gated-client.ts";
 import { type Outcome, PAUSE_MS_MAX, type Words } from "../replica-api.ts";
 import type { RunningReplica } from "../running-replica.ts";
+import { type ClientAtGate, ConnectionTurns } from "./connection-turns.ts";
 import type { Ending, Entry, Make } from "./entry.ts";
 import {
   indeterminateText,
@@ -86,10 +88,10 @@ const OPEN: State = { kind: "open" };
 
 export interface PipelineOptions {
   readonly replica: RunningReplica;
-  readonly client: Pick<GatedClient, "hold"> | undefined;
   readonly deadlineMs: number;
   /** The current settings of the connection. The pipeline reads them again for each command. */
   readonly settings: {
+    readonly client: ClientAtGate | undefined;
     readonly actor: string;
     readonly database: number;
     readonly stale: boolean;
@@ -126,6 +128,10 @@ export class Pipeline implements HandlerPipeline {
    * takes longer than running a command, and some servers make a connection for each command.
    */
   #closing: AbortController | undefined;
+  readonly #turns = new ConnectionTurns(() => {
+    this.#turn();
+    this.#options.onRested();
+  });
   #state = OPEN;
   /**
    * The number of this connection's unfinished tasks, such as stale reads, in the `WorkQueue` that all connections share. No
@@ -143,6 +149,8 @@ export class Pipeline implements HandlerPipeline {
   #resting: NodeJS.Timeout | undefined;
   #restMs = REST_MS_MIN;
   #isTurning = false;
+  /** The command that has just got time from the gate. If its reply is ready at once, it needs no further turn. */
+  #admitted: Entry | undefined;
 
   constructor(options: PipelineOptions) {
     this.#options = options;
@@ -155,7 +163,12 @@ export class Pipeline implements HandlerPipeline {
    * `onRested` is called when the pause ends.
    */
   get isResting(): boolean {
-    return this.#resting !== undefined || this.#tasks > 0;
+    return this.#resting !== undefined || this.#tasks > 0 || this.#turns.isWaiting;
+  }
+
+  /** Whether the gate has time for a step of this connection. If not, the connection rests until its next turn. */
+  hasTime(bytes?: number): boolean {
+    return this.#turns.mayProceed(this.#options.settings.client, bytes);
   }
 
   /** A signal that is aborted when the connection closes. */
@@ -191,6 +204,7 @@ export class Pipeline implements HandlerPipeline {
       return;
     }
     this.queue.add(entry);
+    this.#admitted = entry;
     this.#turn();
   }
 
@@ -359,6 +373,7 @@ export class Pipeline implements HandlerPipeline {
       while (this.#advance() || this.#deliver());
     } finally {
       this.#isTurning = false;
+      this.#admitted = undefined;
     }
   }
 
@@ -366,6 +381,7 @@ export class Pipeline implements HandlerPipeline {
     if (this.#tasks > 0) return false;
     const state = this.#state;
     if (state.kind === "open") {
+      if (this.queue.hasFollower && !this.hasTime()) return false;
       const entry = this.queue.startNext();
       if (entry !== undefined) this.#options.start(entry);
       return entry !== undefined;
@@ -393,11 +409,15 @@ export class Pipeline implements HandlerPipeline {
   }
 
   #readStale(entry: Entry): void {
+    const { client } = this.#options.settings;
+    // The turn comes before the read, because thousands of large replies could otherwise wait for their turns together.
+    const takeTurn = (): Promise<void> | undefined => (client?.hasTime() === false ? client.nextTurn() : undefined);
     const read = (): void => {
+      this.#admitted = entry;
       if (entry.options.origin?.isClosed === true) this.refuse(entry, neverSent("its sender has cancelled it"));
       else this.#receive(entry, this.#replica.readStale(this.#located(entry.words), entry.user));
     };
-    this.#schedule(entry, [read]);
+    this.#schedule(entry, [takeTurn, read]);
   }
 
   /**
@@ -551,6 +571,7 @@ export class Pipeline implements HandlerPipeline {
         if (entry.writes && outcome.block !== undefined) {
           this.lastWrite = outcome.block;
           this.lastWriteIndex = outcome.index;
+          entry.options.onCommit?.(outcome.index);
         }
         const { finish } = entry.options;
         const reply = finish === undefined ? outcome.reply : finish(outcome.reply);
@@ -621,7 +642,7 @@ export class Pipeline implements HandlerPipeline {
     if (this.isClosed) return;
     const bytes = replyBytes(reply, Infinity);
     entry.replyBytes += bytes;
-    this.#options.client?.hold(bytes);
+    this.#options.settings.client?.hold(bytes);
   }
 
   /**
@@ -631,7 +652,7 @@ export class Pipeline implements HandlerPipeline {
   #takeReply(entry: Entry): Reply {
     const reply = entry.reply!;
     entry.reply = NULL;
-    if (entry.replyBytes > 0) this.#options.client?.hold(-entry.replyBytes);
+    if (entry.replyBytes > 0) this.#options.settings.client?.hold(-entry.replyBytes);
     return reply;
   }
 
@@ -650,6 +671,7 @@ export class Pipeline implements HandlerPipeline {
     const entry = this.queue.head;
     if (entry?.reply === undefined) return false;
     if (entry.order !== "kept" && !this.#checkOrder(entry)) return false;
+    if (!this.#hasTimeToAnswer(entry, entry.reply)) return false;
     this.queue.shift();
     if (entry.index !== 0) this.lastIndex = entry.index;
     try {
@@ -663,6 +685,18 @@ export class Pipeline implements HandlerPipeline {
     if (entry.order === "broken") {
       this.#options.onBroken("a command was lost on its way while later ones of the same connection may go through");
       this.close();
+    }
+    return true;
+  }
+
+  /** Asks the gate for time. A reply that must wait for a turn counts as memory of the client. */
+  #hasTimeToAnswer(entry: Entry, reply: Reply): boolean {
+    const bytes = entry.replyBytes || replyBytes(reply, Infinity);
+    // The size of an admitted reply only counts against the time of later work.
+    if (entry === this.#admitted) this.#options.settings.client?.hasTime(bytes);
+    else if (!this.hasTime(bytes)) {
+      if (entry.replyBytes === 0) this.#hold(entry, reply);
+      return false;
     }
     return true;
   }

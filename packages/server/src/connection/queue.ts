@@ -14,6 +14,11 @@ export class EntryQueue {
     return this.#head;
   }
 
+  /** Whether the next command that must start follows an unanswered one. */
+  get hasFollower(): boolean {
+    return this.#parked !== undefined && this.#parked !== this.#head;
+  }
+
   add(entry: Entry): void {
     this.count++;
     this.bytes += entry.bytes;

@@ -2,13 +2,15 @@
 // commit and at intervals.
 import type { BlockRef, CommitIndex } from "@quorate/core";
 import type { RunningReplica } from "../running-replica.ts";
+import { type ClientAtGate, ConnectionTurns } from "./connection-turns.ts";
 
-const LOOK_EVERY_MS = 20;
+const CHECK_EVERY_MS = 20;
 /** The longest delay that `setTimeout` accepts. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 export interface WaitOptions {
   readonly replica: RunningReplica;
+  readonly client: ClientAtGate | undefined;
   /**
    * The block that contains the connection's last write, which WAIT expects other members to have. With `none`, the connection
    * has written nothing, so all connected members count as having the write. With `unknown`, the outcome of the write is not
@@ -27,7 +29,8 @@ export interface WaitOptions {
  * Waits until `members` other members have `block`, the block that contains the connection's last write. The wait also ends if
  * the time-out passes or the signal is aborted. Resolves with the number of other members that have the block.
  */
-export function waitForWitnesses({ replica, block, index, members, timeoutMs, signal }: WaitOptions): Promise<number> {
+export function waitForWitnesses(options: WaitOptions): Promise<number> {
+  const { replica, client, block, index, members, timeoutMs, signal } = options;
   const count = (): number => {
     if (block === "unknown") return 0;
     if (block === "none") return replica.status().members.filter(({ self, up }) => up && !self).length;
@@ -38,18 +41,25 @@ export function waitForWitnesses({ replica, block, index, members, timeoutMs, si
       resolve(count());
       return;
     }
-    const end = (): void => {
+    let isOver = false;
+    // One commit makes all waiting connections count again, so each count takes a turn.
+    const check = (): void => {
+      if (!turns.mayProceed(client)) return;
+      const found = count();
+      if (found < members && !isOver) return;
       forget();
       clearInterval(every);
       clearTimeout(timeout);
       signal.removeEventListener("abort", end);
-      resolve(count());
+      resolve(found);
     };
-    const look = (): void => {
-      if (count() >= members) end();
+    const end = (): void => {
+      isOver = true;
+      check();
     };
-    const forget = replica.onCommit(look);
-    const every = setInterval(look, LOOK_EVERY_MS);
+    const turns = new ConnectionTurns(check);
+    const forget = replica.onCommit(check);
+    const every = setInterval(check, CHECK_EVERY_MS);
     const timeout = timeoutMs === 0 ? undefined : setTimeout(end, Math.min(timeoutMs, TIMER_MS_MAX));
     signal.addEventListener("abort", end);
   });

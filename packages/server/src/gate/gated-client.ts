@@ -4,6 +4,7 @@
 // - The parser gets all bytes in order, and then the end of the input, unless the connection closes first.
 // - The parser gets nothing while it has paused the socket, or after the connection has closed, for example after a freeze.
 import type { Socket } from "node:net";
+import type { Writable } from "node:stream";
 import type { TLSSocket } from "node:tls";
 import { printAddress } from "../address.ts";
 import type { ClientMemory, MemoryUser } from "../client-memory.ts";
@@ -12,6 +13,7 @@ import { ChunkQueue } from "./chunk-queue.ts";
 import { TlsBuffers } from "./tls-buffers.ts";
 import { HANDSHAKES, limitKeyUpdates, type TlsReader, type TlsTurns } from "./tls-turns.ts";
 import { SLICE_BYTES, SMALL_BYTES, type Turns, type WaitingInput } from "./turns.ts";
+import { watchUnsentWrites } from "./unsent-writes.ts";
 
 /** The assumed memory for each byte of input that a parser has got, and that the server has neither answered nor counted. */
 const PARSED_BYTES = 32;
@@ -63,6 +65,8 @@ export class GatedClient implements MemoryUser, WaitingInput {
   #stranger: MemoryUser | undefined = { disconnect: () => this.disconnect("strangers") };
   #signIns = 0;
   #heldBytes = 0;
+  /** The memory of the unsent writes, in addition to their bytes. */
+  #overheadBytes = 0;
   #reservedBytes = 0;
   /** The bytes that the parser has got since the server last had output. */
   #unansweredBytes = 0;
@@ -103,11 +107,9 @@ export class GatedClient implements MemoryUser, WaitingInput {
     return this.#waiting.bytes > 0;
   }
 
-  /** The memory in the account. Unsent output counts even if the server reports nothing. */
+  /** The memory in the account. Unsent output counts even if the server reports nothing, and no server reports its overhead. */
   get bytes(): number {
-    // Only `drain` tells the gate that output was sent.
-    const unsentBytes = this.#socket.writableNeedDrain ? this.#socket.writableLength : 0;
-    return this.#waiting.bytes + Math.max(this.#heldBytes, unsentBytes);
+    return this.#waiting.bytes + Math.max(this.#heldBytes, this.#socket.writableLength) + this.#overheadBytes;
   }
 
   /** Estimates the memory that a parser keeps outside of the account. The first `freeBytes` of the input do not count. */
@@ -136,10 +138,11 @@ export class GatedClient implements MemoryUser, WaitingInput {
 
   /**
    * Whether work may run now, without `nextTurn`. A server asks that where it dispatches a request, because a short request can start
-   * long work, and because many requests can continue together. Requests that do so start in their order.
+   * long work, and because many requests can continue together. Requests that do so start in their order. `bytes` is the size
+   * of a body or a reply that the work will parse or encode.
    */
-  hasTime(): boolean {
-    return this.#work === undefined && this.#parts.turns.hasTime(!this.isStranger);
+  hasTime(bytes?: number): boolean {
+    return this.#work === undefined && this.#parts.turns.hasTime(!this.isStranger, bytes);
   }
 
   /**
@@ -148,7 +151,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
    */
   nextTurn(): Promise<void> {
     if (this.#work === undefined) {
-      this.#work = { steps: new Set(), takeTurn: () => this.#resumeWork() };
+      this.#work = { steps: new Set(), isDivisible: true, takeTurn: () => this.#resumeWork() };
       this.#queueWork();
     }
     return new Promise((resolve) => this.#work!.steps.add(resolve));
@@ -199,15 +202,25 @@ export class GatedClient implements MemoryUser, WaitingInput {
 
   /** Puts the gate between this socket and its parser. */
   intercept(socket: Socket): void {
-    this.#socket = socket.on("drain", () => this.#account());
+    this.#socket = socket;
     this.#input = interceptInput(socket, {
       receive: (chunk) => this.#receive(chunk),
       onDemand: () => this.#proceed(),
     });
-    if (this.#tls === undefined) return;
-    this.#tlsReader!.endHandshake(socket as TLSSocket);
-    this.#tls.endHandshake(socket as TLSSocket);
-    limitKeyUpdates(socket as TLSSocket, () => this.disconnect("key-updates"));
+    if (this.#tls !== undefined) {
+      this.#tlsReader!.endHandshake(socket as TLSSocket);
+      this.#tls.endHandshake(socket as TLSSocket);
+      limitKeyUpdates(socket as TLSSocket, () => this.disconnect("key-updates"));
+    }
+    this.countWrites(socket);
+  }
+
+  /** Counts the unsent writes of a stream. A server calls it only for a stream above the socket, such as that of a tunnel. */
+  countWrites(stream: Writable): void {
+    watchUnsentWrites(stream, (moreBytes) => {
+      this.#overheadBytes += moreBytes;
+      this.#account();
+    });
   }
 
   takeTurn(bytesMax: number): void {

@@ -1,17 +1,28 @@
-// Limits the time that parsers get in each turn of the event loop. Input beyond it waits in lanes, which take turns by measured
-// time. Within a lane, the connections take turns by slices.
+// Limits the time that clients get in each turn of the event loop, for their input and for work that continues after a wait. The
+// rest waits in lanes, which take turns by measured time. Within a lane, the connections take turns by slices.
 import { performance } from "node:perf_hooks";
 
 const TURN_MS = 10;
 const SHORT_REQUESTS_MS = 50;
 /** The time after which the next lane is served. A lane that has taken longer is passed over until it has made up for that. */
 const LANE_MS = 1;
+/** The shortest slice of work. Each slice ends with a write to the socket, which takes about a tenth of this time. */
+const WORK_MS_MIN = 0.25;
+/**
+ * The size of the bodies and replies that may continue in one turn, outside of the lanes. The clock cannot limit them: if many
+ * promises resolve together, all of them find time left before the first one has begun its work.
+ */
+const ANNOUNCED_BYTES_MAX = 4 * 1024 * 1024;
+/** The least that a body or a reply counts. */
+const ANNOUNCED_BYTES_MIN = 1024;
 /** The most that a parser gets at once. The gate stops reading from a socket when this much waits. */
 export const SLICE_BYTES: number = 16 * 1024;
 /** The slice of a stranger, and a connection's first slice in a lane. An ordinary sign-in fits into it. */
 export const SMALL_BYTES = 2048;
 
 export interface WaitingInput {
+  /** Whether a slice consists of short steps that each ask for time. Such slices shrink if many connections wait in the lane. */
+  readonly isDivisible?: boolean;
   /** Passes one slice to the parser, and calls `Turns.add` again if more input waits. */
   takeTurn(bytesMax: number): void;
 }
@@ -28,8 +39,9 @@ export class Turns {
   readonly #onTurn: () => void;
   /** The time of the first input in this turn of the event loop, if it has had any. */
   #start: number | undefined;
-  /** The time at which the running slice of a lane has begun. */
-  #sliceStart: number | undefined;
+  /** The time at which the running slice of a lane must end. */
+  #sliceEnd: number | undefined;
+  #announcedBytes = 0;
 
   /** `onTurn` is called once in each turn of the event loop that has input. */
   constructor(onTurn: () => void = () => {}) {
@@ -38,14 +50,16 @@ export class Turns {
 
   /**
    * Whether a slice may be parsed now, or a request may start, without waiting in a lane. Short requests get more time, because the
-   * replica would need a further round of consensus for those that come a turn later.
+   * replica would need a further round of consensus for those that come a turn later. `bytes` is the size of a body or a reply
+   * that the work will parse or encode, perhaps only in later promises.
    */
-  hasTime(isShort: boolean): boolean {
+  hasTime(isShort: boolean, bytes?: number): boolean {
     // The lane of the slice pays for the requests that the slice starts.
-    if (this.#sliceStart !== undefined) return performance.now() - this.#sliceStart < TURN_MS;
-    if (this.#start !== undefined)
-      return this.#lanes.size === 0 && performance.now() - this.#start < (isShort ? SHORT_REQUESTS_MS : TURN_MS);
-    this.#begin();
+    if (this.#sliceEnd !== undefined) return performance.now() < this.#sliceEnd;
+    if (this.#start === undefined) this.#begin();
+    else if (this.#lanes.size > 0 || this.#announcedBytes >= ANNOUNCED_BYTES_MAX) return false;
+    else if (performance.now() - this.#start >= (isShort ? SHORT_REQUESTS_MS : TURN_MS)) return false;
+    if (bytes !== undefined) this.#announcedBytes += Math.max(ANNOUNCED_BYTES_MIN, bytes);
     return true;
   }
 
@@ -58,6 +72,7 @@ export class Turns {
 
   #begin(): void {
     this.#start = performance.now();
+    this.#announcedBytes = 0;
     setImmediate(this.#end);
   }
 
@@ -70,10 +85,11 @@ export class Turns {
   #serve(until: number): void {
     const [name, lane] = this.#nextLane();
     const [input, bytes] = lane.waiting.entries().next().value!;
-    const start = (this.#sliceStart = performance.now());
+    const start = performance.now();
+    this.#sliceEnd = start + (input.isDivisible ? Math.max(WORK_MS_MIN, TURN_MS / lane.waiting.size) : TURN_MS);
     const charge = (): void => {
       const now = performance.now();
-      this.#sliceStart = undefined;
+      this.#sliceEnd = undefined;
       lane.usedMs += now - start;
       const isQuick = now - start < TURN_MS / 2;
       if (isQuick && lane.waiting.has(input)) lane.waiting.set(input, Math.min(SLICE_BYTES, 2 * bytes));
@@ -82,8 +98,9 @@ export class Turns {
       else if (now < until) this.#serve(until);
       else setImmediate(this.#end);
     };
-    // The time of a slice includes the promises that it resolves. A tick that a microtask schedules runs after all of them.
-    queueMicrotask(() => process.nextTick(charge));
+    // The time of a slice includes the promises that it resolves. A tick that a microtask schedules runs after all of them, and a
+    // second tick runs after those in which the servers write their output.
+    queueMicrotask(() => process.nextTick(process.nextTick, charge));
     lane.waiting.delete(input);
     input.takeTurn(bytes);
   }

@@ -218,7 +218,9 @@ export class Callers {
     const connection = this.#idle.pop() ?? this.#connect();
     connection.signedIn = signIn;
     const { tenant } = connection;
-    const reserve = call.client.gated.reservation();
+    const { gated } = call.client;
+    const reserve = gated.reservation();
+    connection.client = gated;
     const reply = await new Promise<Reply>((resolve) => {
       const answer = (given: Reply): void => {
         reserve(replyBytes(given, Infinity));
@@ -227,6 +229,7 @@ export class Callers {
       connection.run(words.map(bytesOfWord), answer, { stale, origin: new CallOrigin(call) });
     });
     reserve(0);
+    connection.client = undefined;
     // The connection of a tenant counts for its quota until it closes.
     if (tenant !== 0 || connection.isClosed || this.#idle.length >= IDLE_CONNECTIONS_MAX) connection.close();
     else this.#idle.push(connection);

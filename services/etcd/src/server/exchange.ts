@@ -13,9 +13,6 @@ export interface HttpExchange {
   begin(status: number, type: string): void;
 }
 
-/** The memory of an unsent write, in addition to its bytes. */
-const WRITE_BYTES = 128;
-
 const ignore = (): void => {};
 
 export const http2Exchange = (stream: Http2Stream): HttpExchange => ({
@@ -61,7 +58,7 @@ class Http1Stream implements BodyStream {
   readAhead(): void {}
 
   write(bytes: Uint8Array): void {
-    const size = WRITE_BYTES + bytes.length;
+    const size = bytes.length;
     this.#output.write(bytes, () => {
       this.#count(-size);
       this.#listener?.onSent();

@@ -2,7 +2,7 @@
 import { setMaxListeners } from "node:events";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type { Reply } from "@quorate/machine";
-import { Connection, type RouteHost, type RouteMemory, type SignIn } from "@quorate/server";
+import { Connection, type RouteGate, type RouteHost, type SignIn } from "@quorate/server";
 import type { ReadShares } from "./read-shares.ts";
 import { RESPONSE_TOO_LARGE, RpcError, rpcErrorOf, SERVER_ERROR } from "./rpc-error.ts";
 
@@ -43,7 +43,7 @@ const RESULT_BYTES_MAX = 120 * 1024 * 1024;
 export class Caller {
   readonly #host: RouteHost;
   readonly #shares: ReadShares;
-  readonly #memory: RouteMemory;
+  readonly #gate: RouteGate;
   readonly #signIn: SignIn;
   /**
    * Aborts this client's waiting reads when the client disconnects. The controller is created only when a read must wait.
@@ -56,9 +56,9 @@ export class Caller {
   /** The total running time of this caller's reads. */
   readMs = 0;
 
-  constructor(host: RouteHost, shares: ReadShares, signIn: SignIn, memory: RouteMemory) {
+  constructor(host: RouteHost, shares: ReadShares, signIn: SignIn, gate: RouteGate) {
     this.#shares = shares;
-    this.#memory = memory;
+    this.#gate = gate;
     this.#host = host;
     this.#signIn = signIn;
     this.user = signIn.user;
@@ -113,7 +113,7 @@ export class Caller {
       for (let reply = first; ;) {
         const [part = "", cursor] = (reply.kind === "array" ? reply.items : [reply]).map(textIn);
         text += part;
-        this.#memory.hold(part.length);
+        this.#gate.hold(part.length);
         if (text.length > RESULT_BYTES_MAX)
           throw new RpcError(RESPONSE_TOO_LARGE, "response too large; ask for each transaction of the block");
         if (cursor === undefined) return text;
@@ -121,7 +121,7 @@ export class Caller {
         reply = await this.#readOnce([...words, Buffer.from(cursor)], true);
       }
     } finally {
-      this.#memory.hold(-text.length);
+      this.#gate.hold(-text.length);
     }
   }
 
@@ -155,15 +155,21 @@ export class Caller {
     const { replica, access } = this.#host;
     return new Promise((resolve, reject) => {
       const connection = new Connection({ replica, access, onBroken: () => connection.close(), onDefect: reject });
+      connection.client = this.#gate;
       connection.signedIn = this.#signIn;
       connection.stale = stale;
-      connection.run(words, (reply) => {
+      // The answer can wait for a turn, and other reads run meanwhile. `finish` is called directly after this read.
+      const finish = (reply: Reply): Reply => {
         count?.(replica.lastReadMs);
+        return reply;
+      };
+      const answer = (reply: Reply): void => {
         // The connection is still delivering this reply.
         queueMicrotask(() => connection.close());
         if (reply.kind === "error") reject(rpcErrorOf(reply));
         else resolve(reply);
-      });
+      };
+      connection.run(words, answer, { finish });
     });
   }
 }

@@ -35,6 +35,10 @@ export class Move implements LinkListener {
     else if (type === FRAME.leave) this.#end(false);
   }
 
+  hasTime(): boolean {
+    return !this.#isDone || this.#user.hasTime?.() !== false;
+  }
+
   received(): void {
     this.#user.received?.();
   }

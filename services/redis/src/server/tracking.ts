@@ -76,10 +76,10 @@ interface ClientState extends Tracker {
 }
 
 /**
- * A callback for a command of a client that uses CLIENT TRACKING. It is called with the command's reply and commit index, after
- * that reply has been passed to the client.
+ * A callback for a command of a client that uses CLIENT TRACKING. It is called with the command's reply, after that reply has
+ * been passed to the client.
  */
-export type Answered = (reply: Reply, index: number) => void;
+export type Answered = (reply: Reply) => void;
 
 /** The approximate bytes of memory for remembering that one client has read one key, in addition to the key's name. */
 const READ_BYTES = 200;
@@ -205,6 +205,13 @@ export class Tracking {
     this.#isCurrent = isCurrent;
   }
 
+  /** Records that a commit contains a command of the client, so that NOLOOP can leave out its changes. */
+  noteCommit(client: ClientView, { flags, name }: TableEntry, index: number): void {
+    const state = this.#states.get(client);
+    const mayWrite = flags.includes("write") ? !flags.includes("changes-no-keys") : name === "EXEC";
+    if (state !== undefined && mayWrite) state.writtenAt = index;
+  }
+
   /**
    * Records the keys that a client's command reads, for CLIENT TRACKING. Call it when the command starts, and call the returned
    * function after the client has received the reply.
@@ -228,10 +235,7 @@ export class Tracking {
     const running = isEnd ? [...queuedScripts.keys()] : isOpen ? [] : labels;
     const scriptEnds = running.map((label) => this.#beginScript(state, label));
     for (const key of keys) this.#open(state, key);
-    return (reply, index) => {
-      const mayWrite = flags.includes("write") ? !flags.includes("changes-no-keys") : name === "EXEC";
-      // If a read has answered the command, the commit contains only the commands of other clients.
-      if (mayWrite && index === client.connection.lastWriteIndex) state.writtenAt = index;
+    return (reply) => {
       if (reply.kind === "simple" && reply.text === "QUEUED") for (const key of keys) state.queued.push(key);
       else {
         for (const key of keys) this.#close(client, state, key);

@@ -109,6 +109,9 @@ it("a server keeps no replies that a commit makes between the reset of a connect
   replica.hold();
   client.send(["SET", "a", "1"], ...times(20, () => ["GET", "large"]));
   await waitUntil(() => served.connection.pendingCount === 21);
+  // The clock stands still, so that no reply waits for a turn on a slow machine.
+  const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
+  atEnd(() => clock.mockRestore());
   // The reset, the commit and the check follow each other in one phase of the event loop.
   setImmediate(() => sockets[0]!.destroy());
   replica.release();

@@ -1,9 +1,10 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { call } from "@quorate/server";
-import type { RespClient } from "@quorate/test-kit";
+import { atEnd, type RespClient } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { describe, expect, it, vi } from "vitest";
+import { GatedClient } from "../../../../packages/server/src/gate/gated-client.ts";
 import { openTestServer, type TestServerOptions } from "./open-server.ts";
 
 const MIB = 1024 * 1024;
@@ -205,6 +206,16 @@ describe("CLIENT TRACKING", () => {
       await cache.run("SET", "a", "1");
       expect(await messages()).toEqual(expected);
     }
+  });
+
+  it("does not report an own change with NOLOOP when its reply waits for a turn", async () => {
+    const { cache, messages } = await openClients();
+    await cache.run(...TRACKING, "NOLOOP");
+    await cache.run("GET", "a");
+    // Only answers name their size.
+    const hasTime = vi.spyOn(GatedClient.prototype, "hasTime").mockImplementation((bytes) => bytes === undefined);
+    atEnd(() => hasTime.mockRestore());
+    expect([await cache.run("SET", "a", "1"), await messages()]).toEqual(["OK", []]);
   });
 });
 

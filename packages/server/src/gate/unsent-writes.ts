@@ -1,0 +1,39 @@
+// Counts the writes that wait in a stream. `writableLength` has only their bytes, but a short write takes far more memory than that.
+import type { Writable } from "node:stream";
+
+/** The measured memory of an unsent write, in addition to its bytes: its entry in the stream, its buffer or text, and its callback. */
+const WRITE_BYTES = 400;
+
+type Written = (error?: Error | null) => void;
+
+/**
+ * Calls `onChange` whenever a write begins to wait in the stream, and whenever waiting writes have been sent. The argument is the
+ * change of their overhead in bytes. A write that the system takes at once causes no call.
+ */
+export function watchUnsentWrites(stream: Writable, onChange: (moreBytes: number) => void): void {
+  const { _write, _writev, write } = stream;
+  let unsent = 0;
+  let reported = 0;
+  const report = (): void => {
+    // The stream drops an invalid write, and the last chunk of `end` does not pass `write`.
+    if (stream.writableLength === 0 || unsent < 0) unsent = 0;
+    const more = unsent - reported;
+    reported = unsent;
+    if (more !== 0) onChange(WRITE_BYTES * more);
+  };
+  const counting =
+    (count: number, done: Written): Written =>
+    (error) => {
+      unsent -= count;
+      done(error);
+      report();
+    };
+  stream.write = (chunk: unknown, encoding?: unknown, done?: Written) => {
+    unsent++;
+    const hasRoom = write.call(stream, chunk, encoding as BufferEncoding, done);
+    report();
+    return hasRoom;
+  };
+  stream._write = (chunk, encoding, done) => _write.call(stream, chunk, encoding, counting(1, done));
+  if (_writev) stream._writev = (parts, done) => _writev.call(stream, parts, counting(parts.length, done));
+}
