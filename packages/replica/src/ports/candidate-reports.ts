@@ -18,7 +18,7 @@ const BURST = 8;
 const INTERVAL_MS: Millis = 500;
 /**
  * The rate limit for reports of subscribers: 100 small ones a second, or two to seven full ones. A server confirms a subscription
- * without its report if no report is applied for a second, so a full one must cost much less than that.
+ * without its report after a second, so a full one must cost much less than that.
  */
 const SUBSCRIBER_REPORT_MS: Millis = 10;
 const SUBSCRIBER_BYTES_PER_MS = 128;

@@ -2,10 +2,13 @@
 // failed servers. It does no I/O itself, so that the simulator runs it too.
 //
 // One report is under way at a time. It has the current numbers of the names that have changed, and is repeated until it is applied.
-// The tenants take turns in filling it. A report without an answer is repeated with the same numbers, so that the answer to any
-// attempt counts. Otherwise no report would end while commits take longer than the time between two attempts.
+// A report without an answer is repeated with the same numbers, so that the answer to any attempt counts. Otherwise no report would
+// end while commits take longer than the time between two attempts.
+//
+// Each user has a queue of changes, and the users take turns in filling a report. A client waits for the queue of its own user, and
+// for at most one new report of the changes of other users. So the backlog of one user delays no other user.
 import type { MemberNumber, Millis } from "@quorate/core";
-import { ByteMap, ByteSet, type ByteString, type Reply, tenantOfName } from "@quorate/machine";
+import { ByteMap, type ByteString, type Reply, tenantOfName } from "@quorate/machine";
 import { KINDS, type SubscriptionKind } from "../module/subscribers/totals.ts";
 
 export interface ReportPorts {
@@ -25,7 +28,7 @@ export interface ReportPorts {
   after(delay: Millis, run: () => void): void;
 }
 
-/** The longest time for which a confirmation waits without an applied report. Subscribing must work without a quorum. */
+/** The longest time for which a client waits for reports. Subscribing must work without a quorum. */
 const PATIENCE_MS = 1000;
 /** The time after which a report without an answer is repeated. It leaves time for further attempts before a doubted share ends. */
 const ANSWER_MS = 1000;
@@ -37,14 +40,21 @@ const BYTES_MAX = 32 * 1024;
 /** The index of a kind in `KINDS` as one byte, and a name. */
 type Key = ByteString;
 
-/** A key whose number the state may lack. `change` numbers its first change that no applied report has. */
-interface Pending {
+/** The subscribers of one name at this server. A tally exists while it has subscribers, or while the state may count some. */
+interface Tally {
   readonly key: Key;
-  readonly change: number;
+  count: number;
+  /** Whether the state may have a number above 0. */
+  isReported: boolean;
+  /** The number of the last change, and the user that has made it. */
+  change: number;
+  user: string;
+  /** The lanes in which the tally waits for a report. */
+  lanes: readonly Lane[];
 }
 
-/** The keys of a report, with their numbers. */
-type Report = readonly (readonly [Key, number])[];
+/** The tallies of a report, with their numbers. */
+type Report = readonly (readonly [Tally, number])[];
 
 interface Waiter {
   readonly change: number;
@@ -52,28 +62,41 @@ interface Waiter {
   done(): void;
 }
 
-/** The work of one tenant, oldest first. */
+/** The work of one user, oldest first. */
 interface Lane {
-  readonly changed: ByteMap<Pending>;
+  /** The tallies that wait for a report, each with the number of its first change that no report has. */
+  readonly changed: Map<Tally, number>;
   readonly waiters: Set<Waiter>;
+  /** The number of the lane's oldest change in the batch. */
+  oldestInBatch: number;
 }
 
+/** The numbers of the last change in a tenant, and of the last change of one of its patterns. */
+interface LastChanges {
+  any: number;
+  pattern: number;
+}
+
+const NONE = Number.POSITIVE_INFINITY;
+
 const keyOf = (kind: SubscriptionKind, name: ByteString): Key => String.fromCharCode(KINDS.indexOf(kind)) + name;
-const tenantOf = (key: Key): number => tenantOfName(key.slice(1));
+const kindOf = (key: Key): SubscriptionKind => KINDS[key.charCodeAt(0)]!;
+const nameOf = (key: Key): ByteString => key.slice(1);
 
 export class SubscriberReports {
   /** The name of the current series; empty before its first report. */
   series: ByteString = "";
   readonly #ports: ReportPorts;
-  readonly #counts = new ByteMap<number>();
-  /** The keys for which the state may have a number above 0. */
-  readonly #reported = new ByteSet();
-  /** The lanes that have work, in the order of their turns. */
-  readonly #lanes = new Map<number, Lane>();
-  /** The keys that have left their lanes, and that no applied report has yet. */
-  #batch: Pending[] = [];
+  readonly #tallies = new ByteMap<Tally>();
+  /** The lanes that have work, by their users, in the order of their turns. */
+  readonly #lanes = new ByteMap<Lane>();
+  readonly #lastChanges = new Map<number, LastChanges>();
+  /** The tallies that have left their lanes, and that no applied report has yet. */
+  #batch: Tally[] = [];
+  /** The number of changes so far, and its values when the current batch and the last applied batch were filled. */
   #changes = 0;
-  #lastPatternChange = 0;
+  #batchFilledAt = 0;
+  #appliedFilledAt = 0;
   /** The number of the last sent report, and of the last applied one in this series. */
   #number = 0;
   #base = 0;
@@ -81,7 +104,6 @@ export class SubscriberReports {
   /** The report that is under way in the state `sent`, and the time of its last attempt. */
   #sent: Report = [];
   #sentAt: Millis = 0;
-  #appliedAt: Millis = Number.NEGATIVE_INFINITY;
   #needsRenewal = false;
   #isTiming = false;
   #namesMax = NAMES_MAX;
@@ -91,27 +113,29 @@ export class SubscriberReports {
     this.#ports = ports;
   }
 
-  /** Adds a subscriber, or subtracts one. The name has the prefix of its tenant. */
-  count(kind: SubscriptionKind, name: ByteString, more: 1 | -1): void {
+  /** Adds a subscriber, or subtracts one, in the turn of a user. The name has the prefix of its tenant. */
+  count(user: string, kind: SubscriptionKind, name: ByteString, more: 1 | -1): void {
     const key = keyOf(kind, name);
-    const count = (this.#counts.get(key) ?? 0) + more;
-    if (count === 0) this.#counts.delete(key);
-    else this.#counts.set(key, count);
+    let tally = this.#tallies.get(key);
+    if (tally === undefined)
+      this.#tallies.set(key, (tally = { key, count: 0, isReported: false, change: 0, user, lanes: [] }));
+    tally.count += more;
+    tally.user = user;
     // Otherwise subscriptions that come and go in an outage would fill the memory.
-    if (count === 0 && !this.#reported.has(key)) this.#laneOf(tenantOf(key)).changed.delete(key);
-    else this.#noteChange(key);
-    if (kind === "pattern") this.#lastPatternChange = this.#changes;
+    if (tally.count === 0 && !tally.isReported) this.#forget(tally);
+    else this.#noteChange(tally);
     this.#schedule(0);
   }
 
   /**
-   * Calls `done` later, when the state has the tenant's changes so far, or when no report was applied for a second. The calls for one
-   * tenant keep their order. Returns a function that cancels the call. Returns undefined, and calls nothing, if the state has the
-   * changes already.
+   * Calls `done` later, when the state has the user's changes so far and the other users have had a turn, or after a second. The
+   * calls for one user keep their order. Returns a function that cancels the call. Returns undefined, and calls nothing, if the
+   * user's tenant has no change to wait for.
    */
-  whenCounted(tenant: number, done: () => void): (() => void) | undefined {
-    if (this.#state === "closed" || this.#oldestChangeOf(tenant) > this.#changes) return undefined;
-    const { waiters } = this.#laneOf(tenant);
+  whenCounted(user: string, tenant: number, done: () => void): (() => void) | undefined {
+    if (this.#state === "closed" || (this.#lastChanges.get(tenant)?.any ?? 0) < this.#firstAwaitedBy(user))
+      return undefined;
+    const { waiters } = this.#laneOf(user);
     const waiter = { change: this.#changes, since: this.#ports.now(), done };
     waiters.add(waiter);
     this.#time(PATIENCE_MS);
@@ -120,15 +144,14 @@ export class SubscriberReports {
 
   /** Whether the state has all changes of this server. */
   get isCurrent(): boolean {
-    return this.#lanes.size + this.#batch.length === 0;
+    return this.#lastChanges.size === 0;
   }
 
-  /** Whether the state may lack a change that concerns the receivers of a channel. */
-  isPending(kind: "channel" | "shard", name: ByteString): boolean {
-    const key = keyOf(kind, name);
-    const tenant = tenantOfName(name);
-    if (kind === "channel" && this.#oldestChangeOf(tenant) <= this.#lastPatternChange) return true;
-    return this.#lanes.get(tenant)?.changed.has(key) === true || this.#batch.some((each) => each.key === key);
+  /** Whether a user must wait for a change that may concern the receivers of a channel. */
+  isPending(user: string, kind: "channel" | "shard", name: ByteString): boolean {
+    const ofPatterns = kind === "channel" ? this.#lastChanges.get(tenantOfName(name))?.pattern : undefined;
+    const ofChannel = this.#tallies.get(keyOf(kind, name))?.change;
+    return Math.max(ofPatterns ?? 0, ofChannel ?? 0) >= this.#firstAwaitedBy(user);
   }
 
   /** Answers a doubt of the own share. Call it every second. */
@@ -139,7 +162,7 @@ export class SubscriberReports {
     const own = readShares(ports).find(({ replica, series }) => replica === self.number && series === this.series);
     const isTrusted = own?.isDoubted === false && own.number >= this.#base && self.observer === "";
     if (isTrusted) return;
-    if (this.#counts.size > 0) {
+    if (this.#tallies.size > 0) {
       this.#needsRenewal = true;
       this.#schedule(0);
     } else if (this.#state === "idle") this.#abandonSeries();
@@ -150,22 +173,37 @@ export class SubscriberReports {
     this.#state = "closed";
   }
 
-  #laneOf(tenant: number): Lane {
-    let lane = this.#lanes.get(tenant);
-    if (lane === undefined) this.#lanes.set(tenant, (lane = { changed: new ByteMap(), waiters: new Set() }));
+  #laneOf(user: string): Lane {
+    let lane = this.#lanes.get(user);
+    if (lane === undefined)
+      this.#lanes.set(user, (lane = { changed: new Map(), waiters: new Set(), oldestInBatch: NONE }));
     return lane;
   }
 
-  #noteChange(key: Key): void {
-    const { changed } = this.#laneOf(tenantOf(key));
-    this.#changes++;
-    if (!changed.has(key)) changed.set(key, { key, change: this.#changes });
+  #noteChange(tally: Tally): void {
+    const change = (tally.change = ++this.#changes);
+    const tenant = tenantOfName(nameOf(tally.key));
+    const last = this.#lastChanges.get(tenant) ?? { any: 0, pattern: 0 };
+    last.any = change;
+    if (kindOf(tally.key) === "pattern") last.pattern = change;
+    this.#lastChanges.set(tenant, last);
+    const lane = this.#laneOf(tally.user);
+    if (lane.changed.has(tally)) return;
+    lane.changed.set(tally, change);
+    tally.lanes = [...tally.lanes, lane];
   }
 
-  #oldestChangeOf(tenant: number): number {
-    const oldest =
-      this.#batch.find(({ key }) => tenantOf(key) === tenant) ?? this.#lanes.get(tenant)?.changed.values().next().value;
-    return oldest?.change ?? Number.POSITIVE_INFINITY;
+  #forget(tally: Tally): void {
+    for (const { changed } of tally.lanes) changed.delete(tally);
+    // A tally of the batch may have been forgotten before, and may have a successor.
+    if (this.#tallies.get(tally.key) === tally) this.#tallies.delete(tally.key);
+  }
+
+  /** Returns the number of the oldest change for which a client of this user waits. */
+  #firstAwaitedBy(user: string): number {
+    const lane = this.#lanes.get(user);
+    const oldestInLane = lane?.changed.values().next().value;
+    return Math.min(this.#appliedFilledAt + 1, lane?.oldestInBatch ?? NONE, oldestInLane ?? NONE);
   }
 
   #schedule(delay: Millis): void {
@@ -177,11 +215,15 @@ export class SubscriberReports {
   }
 
   #send(): void {
-    this.#release();
     if (this.#batch.length === 0) this.#fillBatch();
+    if (this.#batch.length === 0) {
+      this.#appliedFilledAt = this.#changes;
+      this.#lastChanges.clear();
+    }
+    this.#release();
     this.#state = this.#batch.length > 0 || this.#needsRenewal ? "sent" : "idle";
     if (this.#state === "idle") return;
-    this.#sent = this.#batch.slice(0, this.#namesMax).map(({ key }) => [key, this.#counts.get(key) ?? 0]);
+    this.#sent = this.#batch.slice(0, this.#namesMax).map((tally) => [tally, tally.count]);
     this.#submit(this.#sent);
   }
 
@@ -191,9 +233,9 @@ export class SubscriberReports {
     this.series ||= ports.newSeries();
     this.#sentAt = ports.now();
     const words = ["SUBSCRIBERS.REPORT", ports.self().observer, this.series, String(number), String(this.#base)];
-    for (const [key, count] of sent) {
-      words.push(KINDS[key.charCodeAt(0)]!, key.slice(1), String(count));
-      if (count > 0) this.#reported.add(key);
+    for (const [tally, count] of sent) {
+      words.push(kindOf(tally.key), nameOf(tally.key), String(count));
+      if (count > 0) tally.isReported = true;
     }
     ports.submit(words, (reply) => {
       if (this.#state !== "sent" || sent !== this.#sent) return;
@@ -208,29 +250,39 @@ export class SubscriberReports {
   }
 
   #fillBatch(): void {
+    this.#batchFilledAt = this.#changes;
     let bytes = 0;
     // A new iterator passes over all deleted entries at the start of a map, so one for each name would take quadratic time.
-    const turns = [...this.#lanes].map(([tenant, lane]) => ({ tenant, lane, rest: lane.changed.values() }));
+    const turns = [...this.#lanes].map(([user, lane]) => ({ user, lane, rest: lane.changed.entries() }));
     // The loop also reaches the turns that it appends.
     for (const turn of turns) {
-      const { lane, rest, tenant } = turn;
-      const pending = rest.next().value;
-      if (pending === undefined) continue;
+      const { lane, rest, user } = turn;
+      const next = rest.next().value;
+      if (next === undefined) continue;
       if (this.#batch.length >= NAMES_MAX || bytes >= BYTES_MAX) return;
-      lane.changed.delete(pending.key);
-      this.#batch.push(pending);
-      bytes += pending.key.length;
-      this.#lanes.delete(tenant);
-      this.#lanes.set(tenant, lane);
+      const [tally, change] = next;
+      lane.changed.delete(tally);
+      lane.oldestInBatch = Math.min(lane.oldestInBatch, change);
+      tally.lanes = tally.lanes.filter((each) => each !== lane);
+      this.#batch.push(tally);
+      bytes += tally.key.length;
+      this.#lanes.delete(user);
+      this.#lanes.set(user, lane);
       turns.push(turn);
     }
   }
 
   #applied(sent: Report, number: number): void {
-    for (const [key, count] of sent) if (count === 0) this.#reported.delete(key);
+    for (const [tally, count] of sent) {
+      tally.isReported = count > 0;
+      if (count === 0 && tally.count === 0) this.#forget(tally);
+    }
     this.#batch = this.#batch.slice(sent.length);
+    if (this.#batch.length === 0) {
+      this.#appliedFilledAt = this.#batchFilledAt;
+      for (const lane of this.#lanes.values()) lane.oldestInBatch = NONE;
+    }
     this.#base = number;
-    this.#appliedAt = this.#ports.now();
     this.#needsRenewal = false;
     this.#retryMs = RETRY_MS_MIN;
     this.#namesMax = Math.min(NAMES_MAX, this.#namesMax + 1);
@@ -249,28 +301,31 @@ export class SubscriberReports {
     this.series = "";
     this.#base = 0;
     this.#needsRenewal = false;
-    this.#reported.clear();
-    for (const key of this.#counts.keys()) this.#noteChange(key);
+    for (const tally of this.#tallies.values()) {
+      tally.isReported = false;
+      if (tally.count === 0) this.#forget(tally);
+      else this.#noteChange(tally);
+    }
   }
 
   /** Calls the waiters whose changes are in the state, or whose patience has ended. */
   #release(): void {
     const now = this.#ports.now();
-    let leftMs = Number.POSITIVE_INFINITY;
-    for (const [tenant, { changed, waiters }] of this.#lanes) {
-      const oldest = waiters.size === 0 ? 0 : this.#oldestChangeOf(tenant);
+    let leftMs = NONE;
+    for (const [user, { changed, oldestInBatch, waiters }] of this.#lanes) {
+      const firstAwaited = waiters.size === 0 ? 0 : this.#firstAwaitedBy(user);
       for (const waiter of waiters) {
-        const ownMs = Math.max(waiter.since, this.#appliedAt) + PATIENCE_MS - now;
-        if (waiter.change >= oldest && ownMs > 0) {
+        const ownMs = waiter.since + PATIENCE_MS - now;
+        if (waiter.change >= firstAwaited && ownMs > 0) {
           leftMs = Math.min(leftMs, ownMs);
           break;
         }
         waiters.delete(waiter);
         waiter.done();
       }
-      if (changed.size + waiters.size === 0) this.#lanes.delete(tenant);
+      if (changed.size + waiters.size === 0 && oldestInBatch === NONE) this.#lanes.delete(user);
     }
-    if (leftMs < Number.POSITIVE_INFINITY) this.#time(leftMs);
+    if (leftMs < NONE) this.#time(leftMs);
   }
 
   #time(delay: Millis): void {

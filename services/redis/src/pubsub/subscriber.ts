@@ -4,6 +4,8 @@ import type { ByteString } from "@quorate/machine";
 import type { SubscriptionKind } from "../module/subscribers/totals.ts";
 
 export interface Subscriber {
+  /** Reports have the changes of the client's subscriptions in the turns of the user `actor`. */
+  readonly connection: { readonly actor: string };
   readonly link: SubscriberLink | undefined;
   /** Whether the client may learn of a change of this key. */
   maySee(key: ByteString): boolean;

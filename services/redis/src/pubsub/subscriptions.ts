@@ -101,11 +101,11 @@ export class Subscriptions {
     const clients = this.#topics[kind].get(name);
     if (clients === undefined) this.#topics[kind].set(name, new Set([client]));
     else clients.add(client);
-    this.#reports.count(kind, name, 1);
+    this.#reports.count(client.connection.actor, kind, name, 1);
   }
 
   remove(client: Subscriber, kind: SubscriptionKind, name: ByteString): void {
-    if (this.#stopDelivery(client, kind, name)) this.#stopCounting(kind, name);
+    if (this.#stopDelivery(client, kind, name)) this.#stopCounting(client.connection.actor, kind, name);
   }
 
   /** Removes all subscriptions of a client that has disconnected or was reset. With the name of a `link`, they count for its switch. */
@@ -114,8 +114,9 @@ export class Subscriptions {
     const ended = KINDS.flatMap((kind) => this.of(client, kind).map((name) => [kind, name] as const));
     for (const [kind, name] of ended) this.#stopDelivery(client, kind, name);
     this.#ofClient.delete(client);
-    if (link !== undefined && bytes > 0) this.#keepCounting(link, ended, bytes);
-    else for (const [kind, name] of ended) this.#stopCounting(kind, name);
+    const user = client.connection.actor;
+    if (link !== undefined && bytes > 0) this.#keepCounting(link, user, ended, bytes);
+    else for (const [kind, name] of ended) this.#stopCounting(user, kind, name);
   }
 
   /** Begins the time again for which an ended link counts, unless its subscriber has waited for too long to get a replay. */
@@ -124,7 +125,12 @@ export class Subscriptions {
     if (departed !== undefined && performance.now() - departed.endedAt < AGE_MS_MAX) departed.timer.refresh();
   }
 
-  #keepCounting(link: ByteString, ended: readonly (readonly [SubscriptionKind, ByteString])[], bytes: number): void {
+  #keepCounting(
+    link: ByteString,
+    user: string,
+    ended: readonly (readonly [SubscriptionKind, ByteString])[],
+    bytes: number,
+  ): void {
     this.#departed.get(link)?.disconnect();
     const departed: Departed = {
       owner: `switching subscribers of ${tenantOfName(ended[0]![1])}`,
@@ -134,7 +140,7 @@ export class Subscriptions {
         clearTimeout(departed.timer);
         this.#departed.delete(link);
         this.#memory.reserve(departed, 0);
-        for (const [kind, name] of ended) this.#stopCounting(kind, name);
+        for (const [kind, name] of ended) this.#stopCounting(user, kind, name);
       },
     };
     this.#departed.set(link, departed);
@@ -155,14 +161,14 @@ export class Subscriptions {
   }
 
   /** A subscription takes its room for as long as it counts, because that room also bounds the records of the state. */
-  #stopCounting(kind: SubscriptionKind, name: ByteString): void {
+  #stopCounting(user: string, kind: SubscriptionKind, name: ByteString): void {
     const bytes = bytesOfSubscription(kind, name);
     const tenant = tenantOfName(name);
     const ofTenant = this.#tenants.get(tenant)!;
     this.#bytes -= bytes;
     ofTenant.bytes -= bytes;
     if (ofTenant.bytes === 0) this.#tenants.delete(tenant);
-    this.#reports.count(kind, name, -1);
+    this.#reports.count(user, kind, name, -1);
   }
 
   #note(client: Subscriber, own: OfClient, kind: SubscriptionKind, name: ByteString, more: 1 | -1): void {

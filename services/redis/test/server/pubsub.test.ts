@@ -2,7 +2,7 @@ import { createAccess } from "@quorate/server";
 import { atEnd, RespClient, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, vi } from "vitest";
 import { SubscriberReports } from "../../src/pubsub/subscriber-reports.ts";
-import { ask } from "../proxy/open-proxy.ts";
+import { ask, until } from "../proxy/open-proxy.ts";
 import { openClients, openClusterClients } from "./open-clients.ts";
 import { openTestServer, type TestServerOptions } from "./open-server.ts";
 
@@ -244,6 +244,54 @@ describe("a tenant with slow patterns", () => {
   });
 });
 
+describe("the many subscriptions of one user", () => {
+  const CHANNELS = 50 * 256;
+
+  it.each(["begin", "end"])("delay no command of another user when they %s", async (when) => {
+    const { connect, replica } = await openTestServer({ makeAccess: createAccess });
+    const other = await connect();
+    const greedy = await connect();
+    await ask(
+      other,
+      "ACL SETUSER default on nopass ~* &* +@all; ACL SETUSER greedy on >secret &mine:* +@pubsub; HELLO 3",
+    );
+    await ask(greedy, "AUTH greedy secret");
+    const names = Array.from({ length: CHANNELS }, (_, at) => `mine:${at}`);
+    replica.hold();
+    greedy.send(["SUBSCRIBE", ...names], ["PSUBSCRIBE", "mine:*"]);
+    await until(other, "INFO stats", "pubsub_patterns:1");
+    if (when === "end") {
+      replica.release();
+      await until(other, "PUBSUB NUMPAT", ":1");
+      replica.hold();
+      greedy.close();
+      await until(other, "INFO stats", "pubsub_patterns:0");
+    }
+    const replies = ask(other, "PUBLISH news 1; SUBSCRIBE news; PUBSUB NUMSUB news; PUBSUB NUMPAT");
+    replica.release();
+    // The pattern is the last change in the backlog, so it is not reported yet.
+    expect(await replies).toBe(`:0; >["subscribe" "news" :1]; ["news" :1]; :${when === "end" ? 1 : 0}`);
+    await until(other, "PUBSUB NUMPAT", when === "end" ? ":0" : ":1");
+  });
+});
+
+it("INFO shows a tenant only its own errors", async () => {
+  const { connect } = await openTestServer({ makeAccess: createAccess });
+  const clients = { none: await connect(), a: await connect(), b: await connect() };
+  await ask(clients.none, "ACL SETUSER default on nopass ~* &* +@all");
+  for (const name of ["a", "b"] as const) {
+    await ask(clients.none, `TENANT.SET ${name}; USER.SET ${name} TOKEN ${name.repeat(32)} +@all TENANT ${name}`);
+    await clients[name].run("AUTH", name.repeat(32));
+  }
+  for (const [name, client] of Object.entries(clients))
+    await client.run("EVAL", `return redis.error_reply('SECRET${name} text')`, "0");
+  for (const [name, client] of Object.entries(clients))
+    expect((await client.run("INFO", "everything")).match(/errorstat_\w+|total_error_replies:\d+/g)).toEqual([
+      "total_error_replies:1",
+      `errorstat_SECRET${name}`,
+    ]);
+});
+
 describe("a client with subscriptions", () => {
   it("makes only a limited number of confirmations wait, and none after it has closed", async () => {
     const { connect, replica } = await openTestServer();
@@ -253,8 +301,8 @@ describe("a client with subscriptions", () => {
     let waiting = 0;
     const spy = vi.spyOn(SubscriberReports.prototype, "whenCounted");
     atEnd(() => spy.mockRestore());
-    spy.mockImplementation(function (this: SubscriberReports, tenant) {
-      const cancel = whenCounted.call(this, tenant, () => {});
+    spy.mockImplementation(function (this: SubscriberReports, user, tenant) {
+      const cancel = whenCounted.call(this, user, tenant, () => {});
       waiting++;
       return () => {
         waiting--;

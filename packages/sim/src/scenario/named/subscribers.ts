@@ -116,8 +116,10 @@ class Server {
       if (now - since >= PATIENCE_MS) this.troubleAt = now;
       confirm(now);
     };
-    this.reports!.count("channel", channel, more);
-    if (this.reports!.whenCounted(0, done) === undefined) done();
+    // The users share the channels, so a name can wait in several queues.
+    const user = `user ${this.subscriptions.length % 3}`;
+    this.reports!.count(user, "channel", channel, more);
+    if (this.reports!.whenCounted(user, 0, done) === undefined) done();
   }
 
   /** Some commands are refused, and some replies are lost, although the replica has a quorum. */

@@ -72,10 +72,11 @@ const reset: ServerCommand = {
   blocksReading: true,
   inTransaction: "run",
   run({ client, onAnswered, server }) {
-    client.connection.reset();
+    // The subscriptions end before the sign-in, so that their reports take the turns of their own user.
     const wasSubscribed = server.subscriptions.has(client);
     server.subscriptions.removeAll(client);
     if (wasSubscribed) client.holdUntilCounted();
+    client.connection.reset();
     server.tracking.stop(client);
     server.monitors.remove(client);
     client.name = "";

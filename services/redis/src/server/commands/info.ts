@@ -114,14 +114,14 @@ const keyFields = (stats: Stats | undefined): Fields => ({
   keyspace_misses: stats?.keyCounts.misses ?? 0,
 });
 
-const stats: Section = ({ replica, statistics, subscriptions, tracking: { counts } }) => ({
+const stats: Section = ({ replica, statistics, subscriptions, tracking: { counts } }, { client }) => ({
   total_connections_received: statistics.connectionsReceived,
   total_commands_processed: statistics.commandsProcessed,
   instantaneous_ops_per_sec: statistics.commandsPerSecond,
   total_net_input_bytes: statistics.inputBytes,
   total_net_output_bytes: statistics.outputBytes,
   rejected_connections: statistics.connectionsRejected,
-  total_error_replies: statistics.errorReplies,
+  total_error_replies: statistics.errors.get(client.connection.tenant)?.replies ?? 0,
   ...keyFields(replica.stats()),
   pubsub_channels: subscriptions.nameCount("channel"),
   pubsub_patterns: subscriptions.nameCount("pattern"),
@@ -179,8 +179,10 @@ const latencyStats: Section = ({ routes }) => {
   return fields;
 };
 
-const errorStats: Section = ({ statistics }) =>
-  Object.fromEntries([...statistics.errors].map(([code, count]) => [`errorstat_${code}`, `count=${count}`]));
+const errorStats: Section = ({ statistics }, { client }) => {
+  const codes = statistics.errors.get(client.connection.tenant)?.codes ?? [];
+  return Object.fromEntries([...codes].map(([code, count]) => [`errorstat_${code}`, `count=${count}`]));
+};
 
 const modules: Section = (server) => ({
   module: modulesOf(server).map(
