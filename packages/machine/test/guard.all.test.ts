@@ -151,6 +151,16 @@ describe("a Byzantine member", () => {
     expect(driver.read("PUBSUB NUMSUB news")).toContain("(integer) 3");
   });
 
+  it("cannot end the hold that the subscriber of a proxy has at another member", () => {
+    const driver = new Members();
+    const report = (author: number, action: string, generation: string): string => {
+      const holder = "s".repeat(19) + generation;
+      return driver.log(author, encoded(["SUBSCRIBERS.REPORT", "", "s", "1", "0", "channel", "news", action, holder]));
+    };
+    expect([report(R1, "hold", "1"), report(EVIL, "end", "2")]).toEqual(["OK", "OK"]);
+    expect(driver.read("PUBSUB NUMSUB news")).toContain("(integer) 1");
+  });
+
   it("has the permissions of its own users, and never administers", () => {
     const driver = new Members();
     expect(driver.by(EVIL, "eve", "SET a 1")).toBe("OK");

@@ -22,7 +22,7 @@ const INTERVAL_MS: Millis = 500;
  */
 const SUBSCRIBER_REPORT_MS: Millis = 10;
 const SUBSCRIBER_BYTES_PER_MS = 128;
-/** Each name takes three words, and costs each member up to 110 steps, however short it is. */
+/** Each name takes three or four words, and costs each member up to 110 steps, however short it is. */
 const SUBSCRIBER_WORDS_PER_MS = 6;
 
 /** A server repeats a report after this refusal. After an error reply, it would also make the report smaller. */

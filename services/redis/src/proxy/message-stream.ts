@@ -1,6 +1,8 @@
 // The published messages of one client, across its links. The client gets the messages of a commit only when they are complete, so
 // the index of a commit describes exactly what it has got. A count would not, because replicas match patterns in different orders.
+import { randomUUID } from "node:crypto";
 import { type ByteString, copyOf } from "@quorate/machine";
+import { instruction } from "./link.ts";
 import type { Replica } from "./replica.ts";
 
 export class MessageStream {
@@ -12,9 +14,17 @@ export class MessageStream {
   #held: ByteString[] = [];
   #heldBytes = 0;
   #hasEnded = false;
+  /** Proves that links belong to the same subscriber. No client learns it, so none can end the count of another. */
+  readonly #secret = randomUUID();
+  #generation = 0;
 
   get heldBytes(): number {
     return this.#heldBytes;
+  }
+
+  /** Returns the instruction with which the next link counts as the same subscriber as the earlier ones. */
+  identifyNextLink(): ByteString {
+    return instruction("SUBSCRIBER", this.#secret, ++this.#generation);
   }
 
   add(message: ByteString): void {

@@ -12,7 +12,7 @@ const RESERVED_MS = 60_000;
 
 /** The steps with which reports add a subscription and remove it again. Its end cannot be refused, so its start pays for both. */
 export const stepsOfSubscription = (kind: SubscriptionKind, name: ByteString): number =>
-  (kind === "pattern" ? 200 : 140) + Math.ceil(name.length / 16);
+  (kind === "pattern" ? 210 : 160) + Math.ceil(name.length / 16);
 
 /** A tenant, and the steps per second that its subscriptions may use at this server; 0 if there is no limit. */
 export interface ReportQuota {

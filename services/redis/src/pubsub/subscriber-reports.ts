@@ -9,6 +9,7 @@
 // for at most one new report of the changes of other users. So the backlog of one user delays no other user.
 import type { MemberNumber, Millis } from "@quorate/core";
 import { ByteMap, type ByteString, type Reply, tenantOfName } from "@quorate/machine";
+import type { HoldAction } from "../module/subscribers/shares.ts";
 import { KINDS, type SubscriptionKind } from "../module/subscribers/totals.ts";
 
 export interface ReportPorts {
@@ -37,17 +38,35 @@ const RETRY_MS_MAX = 400;
 const NAMES_MAX = 256;
 const BYTES_MAX = 32 * 1024;
 
-/** The index of a kind in `KINDS` as one byte, and a name. */
-type Key = ByteString;
+/** The link of a proxy that has a subscription. module/subscribers/shares.ts explains its holds. */
+export interface Holding {
+  readonly holder: ByteString;
+  /** Whether a removal ends the subscription itself, which earlier links of the subscriber may still hold. */
+  readonly endsEarlierHolds: boolean;
+}
 
-/** The subscribers of one name at this server. A tally exists while it has subscribers, or while the state may count some. */
+/** A name that has tallies. */
+interface Topic {
+  readonly kind: SubscriptionKind;
+  readonly name: ByteString;
+  tallyCount: number;
+  /** The number of the last change of one of the tallies. */
+  change: number;
+}
+
+/**
+ * The direct subscribers of one topic at this server, or the hold of one link on that topic. A tally exists while it has subscribers,
+ * or while the state may count some.
+ */
 interface Tally {
-  readonly key: Key;
+  readonly key: ByteString;
+  readonly topic: Topic;
+  /** The link, as of the last change. */
+  holding: Holding | undefined;
   count: number;
   /** Whether the state may have a number above 0. */
   isReported: boolean;
-  /** The number of the last change, and the user that has made it. */
-  change: number;
+  /** The user that has made the last change. */
   user: string;
   /** The lanes in which the tally waits for a report. */
   lanes: readonly Lane[];
@@ -79,14 +98,20 @@ interface LastChanges {
 
 const NONE = Number.POSITIVE_INFINITY;
 
-const keyOf = (kind: SubscriptionKind, name: ByteString): Key => String.fromCharCode(KINDS.indexOf(kind)) + name;
-const kindOf = (key: Key): SubscriptionKind => KINDS[key.charCodeAt(0)]!;
-const nameOf = (key: Key): ByteString => key.slice(1);
+const keyOf = (kind: SubscriptionKind, name: ByteString, holder: ByteString = ""): ByteString =>
+  String.fromCharCode(KINDS.indexOf(kind), holder.length) + holder + name;
+
+function wordsOf({ holding, topic: { kind, name } }: Tally, count: number): readonly ByteString[] {
+  if (holding === undefined) return [kind, name, String(count)];
+  const removal: HoldAction = holding.endsEarlierHolds ? "end" : "release";
+  return [kind, name, count > 0 ? "hold" : removal, holding.holder];
+}
 
 export class SubscriberReports {
   /** The name of the current series; empty before its first report. */
   series: ByteString = "";
   readonly #ports: ReportPorts;
+  readonly #topics = new ByteMap<Topic>();
   readonly #tallies = new ByteMap<Tally>();
   /** The lanes that have work, by their users, in the order of their turns. */
   readonly #lanes = new ByteMap<Lane>();
@@ -114,16 +139,15 @@ export class SubscriberReports {
   }
 
   /** Adds a subscriber, or subtracts one, in the turn of a user. The name has the prefix of its tenant. */
-  count(user: string, kind: SubscriptionKind, name: ByteString, more: 1 | -1): void {
-    const key = keyOf(kind, name);
-    let tally = this.#tallies.get(key);
-    if (tally === undefined)
-      this.#tallies.set(key, (tally = { key, count: 0, isReported: false, change: 0, user, lanes: [] }));
+  count(user: string, kind: SubscriptionKind, name: ByteString, more: 1 | -1, holding?: Holding): void {
+    const tally = this.#tallyOf(user, kind, name, holding);
     tally.count += more;
     tally.user = user;
-    // Otherwise subscriptions that come and go in an outage would fill the memory.
-    if (tally.count === 0 && !tally.isReported) this.#forget(tally);
-    else this.#noteChange(tally);
+    tally.holding = holding;
+    // Subscriptions that come and go in an outage must not fill the memory. Without a report, earlier holds end with their links.
+    const endsHolds = holding?.endsEarlierHolds === true && this.#laneOf(user).changed.size <= NAMES_MAX;
+    if (tally.count > 0 || tally.isReported || endsHolds) this.#noteChange(tally);
+    else this.#forget(tally);
     this.#schedule(0);
   }
 
@@ -150,7 +174,7 @@ export class SubscriberReports {
   /** Whether a user must wait for a change that may concern the receivers of a channel. */
   isPending(user: string, kind: "channel" | "shard", name: ByteString): boolean {
     const ofPatterns = kind === "channel" ? this.#lastChanges.get(tenantOfName(name))?.pattern : undefined;
-    const ofChannel = this.#tallies.get(keyOf(kind, name))?.change;
+    const ofChannel = this.#topics.get(keyOf(kind, name))?.change;
     return Math.max(ofPatterns ?? 0, ofChannel ?? 0) >= this.#firstAwaitedBy(user);
   }
 
@@ -173,6 +197,18 @@ export class SubscriberReports {
     this.#state = "closed";
   }
 
+  #tallyOf(user: string, kind: SubscriptionKind, name: ByteString, holding: Holding | undefined): Tally {
+    const topicKey = keyOf(kind, name);
+    const key = holding === undefined ? topicKey : keyOf(kind, name, holding.holder);
+    let tally = this.#tallies.get(key);
+    if (tally !== undefined) return tally;
+    const topic = this.#topics.get(topicKey) ?? { kind, name, tallyCount: 0, change: 0 };
+    if (topic.tallyCount++ === 0) this.#topics.set(topicKey, topic);
+    tally = { key, topic, holding, count: 0, isReported: false, user, lanes: [] };
+    this.#tallies.set(key, tally);
+    return tally;
+  }
+
   #laneOf(user: string): Lane {
     let lane = this.#lanes.get(user);
     if (lane === undefined)
@@ -181,11 +217,12 @@ export class SubscriberReports {
   }
 
   #noteChange(tally: Tally): void {
-    const change = (tally.change = ++this.#changes);
-    const tenant = tenantOfName(nameOf(tally.key));
+    const { topic } = tally;
+    const change = (topic.change = ++this.#changes);
+    const tenant = tenantOfName(topic.name);
     const last = this.#lastChanges.get(tenant) ?? { any: 0, pattern: 0 };
     last.any = change;
-    if (kindOf(tally.key) === "pattern") last.pattern = change;
+    if (topic.kind === "pattern") last.pattern = change;
     this.#lastChanges.set(tenant, last);
     const lane = this.#laneOf(tally.user);
     if (lane.changed.has(tally)) return;
@@ -196,7 +233,10 @@ export class SubscriberReports {
   #forget(tally: Tally): void {
     for (const { changed } of tally.lanes) changed.delete(tally);
     // A tally of the batch may have been forgotten before, and may have a successor.
-    if (this.#tallies.get(tally.key) === tally) this.#tallies.delete(tally.key);
+    if (this.#tallies.get(tally.key) !== tally) return;
+    this.#tallies.delete(tally.key);
+    const { topic } = tally;
+    if (--topic.tallyCount === 0) this.#topics.delete(keyOf(topic.kind, topic.name));
   }
 
   /** Returns the number of the oldest change for which a client of this user waits. */
@@ -234,7 +274,7 @@ export class SubscriberReports {
     this.#sentAt = ports.now();
     const words = ["SUBSCRIBERS.REPORT", ports.self().observer, this.series, String(number), String(this.#base)];
     for (const [tally, count] of sent) {
-      words.push(kindOf(tally.key), nameOf(tally.key), String(count));
+      words.push(...wordsOf(tally, count));
       if (count > 0) tally.isReported = true;
     }
     ports.submit(words, (reply) => {

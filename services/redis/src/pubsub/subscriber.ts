@@ -2,6 +2,7 @@
 import type { CommitIndex } from "@quorate/core";
 import type { ByteString } from "@quorate/machine";
 import type { SubscriptionKind } from "../module/subscribers/totals.ts";
+import type { Holding } from "./subscriber-reports.ts";
 
 export interface Subscriber {
   /** Reports have the changes of the client's subscriptions in the turns of the user `actor`. */
@@ -17,6 +18,8 @@ export interface Subscriber {
 export interface SubscriberLink {
   /** The link gets the messages of later commits as they are applied. Earlier ones belong to its replay. */
   receivesAfter: CommitIndex;
+  /** How the state counts the link's subscriptions; undefined if the link has named no subscriber. */
+  readonly holding: Holding | undefined;
   noteSubscription(kind: SubscriptionKind, name: ByteString, isOn: boolean): void;
   sendPosition(position: CommitIndex): void;
 }

@@ -17,7 +17,7 @@ import type { Audience, Matcher } from "./delivery.ts";
 import { type KeyInterest, keyInterestOf, NO_INTEREST } from "./key-events.ts";
 import { AGE_MS_MAX } from "./recent-commits.ts";
 import type { Subscriber } from "./subscriber.ts";
-import type { SubscriberReports } from "./subscriber-reports.ts";
+import type { Holding, SubscriberReports } from "./subscriber-reports.ts";
 
 /** How long the subscriptions of an ended link still count, so that its proxy can restore them on another link. See `prolong`. */
 const SWITCH_MS = 5000;
@@ -42,6 +42,12 @@ interface OfTenant {
 
 interface OfClient extends Record<SubscriptionKind, ByteSet>, KeyInterest {
   bytes: number;
+}
+
+interface Departure {
+  readonly user: string;
+  readonly holding: Holding | undefined;
+  readonly ended: readonly (readonly [SubscriptionKind, ByteString])[];
 }
 
 interface Departed extends MemoryUser {
@@ -101,11 +107,11 @@ export class Subscriptions {
     const clients = this.#topics[kind].get(name);
     if (clients === undefined) this.#topics[kind].set(name, new Set([client]));
     else clients.add(client);
-    this.#reports.count(client.connection.actor, kind, name, 1);
+    this.#reports.count(client.connection.actor, kind, name, 1, client.link?.holding);
   }
 
   remove(client: Subscriber, kind: SubscriptionKind, name: ByteString): void {
-    if (this.#stopDelivery(client, kind, name)) this.#stopCounting(client.connection.actor, kind, name);
+    if (this.#stopDelivery(client, kind, name)) this.#stopCounting(client.connection.actor, kind, name, client.link?.holding);
   }
 
   /** Removes all subscriptions of a client that has disconnected or was reset. With the name of a `link`, they count for its switch. */
@@ -115,8 +121,9 @@ export class Subscriptions {
     for (const [kind, name] of ended) this.#stopDelivery(client, kind, name);
     this.#ofClient.delete(client);
     const user = client.connection.actor;
-    if (link !== undefined && bytes > 0) this.#keepCounting(link, user, ended, bytes);
-    else for (const [kind, name] of ended) this.#stopCounting(user, kind, name);
+    const holding = client.link?.holding;
+    if (link !== undefined && bytes > 0) this.#keepCounting(link, { user, holding, ended }, bytes);
+    else for (const [kind, name] of ended) this.#stopCounting(user, kind, name, holding);
   }
 
   /** Begins the time again for which an ended link counts, unless its subscriber has waited for too long to get a replay. */
@@ -125,12 +132,9 @@ export class Subscriptions {
     if (departed !== undefined && performance.now() - departed.endedAt < AGE_MS_MAX) departed.timer.refresh();
   }
 
-  #keepCounting(
-    link: ByteString,
-    user: string,
-    ended: readonly (readonly [SubscriptionKind, ByteString])[],
-    bytes: number,
-  ): void {
+  #keepCounting(link: ByteString, { ended, holding, user }: Departure, bytes: number): void {
+    // The subscriptions have not ended, and the proxy may still prolong the holds of an earlier link.
+    const released = holding && { ...holding, endsEarlierHolds: false };
     this.#departed.get(link)?.disconnect();
     const departed: Departed = {
       owner: `switching subscribers of ${tenantOfName(ended[0]![1])}`,
@@ -140,7 +144,7 @@ export class Subscriptions {
         clearTimeout(departed.timer);
         this.#departed.delete(link);
         this.#memory.reserve(departed, 0);
-        for (const [kind, name] of ended) this.#stopCounting(user, kind, name);
+        for (const [kind, name] of ended) this.#stopCounting(user, kind, name, released);
       },
     };
     this.#departed.set(link, departed);
@@ -161,14 +165,14 @@ export class Subscriptions {
   }
 
   /** A subscription takes its room for as long as it counts, because that room also bounds the records of the state. */
-  #stopCounting(user: string, kind: SubscriptionKind, name: ByteString): void {
+  #stopCounting(user: string, kind: SubscriptionKind, name: ByteString, holding: Holding | undefined): void {
     const bytes = bytesOfSubscription(kind, name);
     const tenant = tenantOfName(name);
     const ofTenant = this.#tenants.get(tenant)!;
     this.#bytes -= bytes;
     ofTenant.bytes -= bytes;
     if (ofTenant.bytes === 0) this.#tenants.delete(tenant);
-    this.#reports.count(user, kind, name, -1);
+    this.#reports.count(user, kind, name, -1, holding);
   }
 
   #note(client: Subscriber, own: OfClient, kind: SubscriptionKind, name: ByteString, more: 1 | -1): void {

@@ -14,6 +14,9 @@ function integer(driver: Driver, ...words: string[]): number {
   return reply.kind === "integer" ? Number(reply.value) : Number.NaN;
 }
 
+const holderOf = (subscriber: string, generation: number): string =>
+  `${subscriber.repeat(16)}\0\0\0${String.fromCharCode(generation)}`;
+
 function passSeconds(driver: Driver, seconds: number): void {
   for (let step = 0; step < 2 * seconds; step++) driver.passDeadlines(500);
 }
@@ -58,6 +61,51 @@ it("PUBLISH and PUBSUB count as a model does, and ended shares leave no record",
       driver.run("SUBSCRIBERS.DOUBT", "0", ended);
       passSeconds(driver, 5);
       for (const [key, { series }] of model) if (series === ended) model.delete(key);
+    }
+    expect([driver.recordsOf("redis.subscribers"), driver.miscounted()]).toEqual([[], []]);
+  });
+  await fc.assert(property, { numRuns: scaled({ small: 10, all: 40, long: 2000 }) });
+});
+
+it("a subscriber of a proxy counts once while any of its links has a hold, in any order of the reports", async () => {
+  const holdChange = fc.record({
+    series: fc.constantFrom("x", "y"),
+    kind: fc.constantFrom("channel", "pattern", "shard"),
+    name: fc.constantFrom("a", "ab"),
+    subscriber: fc.constantFrom("s", "\xff"),
+    generation: fc.integer({ min: 1, max: 4 }),
+    action: fc.constantFrom("hold", "hold", "hold", "release", "end"),
+  });
+  const property = fc.property(fc.array(holdChange, { minLength: 60, maxLength: 120 }), (changes) => {
+    const driver = new Driver();
+    let holds: typeof changes = [];
+    const subscriptionOf = ({ kind, name, subscriber }: (typeof changes)[number]) => `${kind} ${name} ${subscriber}`;
+    function compare(): void {
+      for (const channel of ["a", "ab"]) {
+        const count = (...kinds: string[]): number =>
+          new Set(holds.filter(({ kind, name }) => name === channel && kinds.includes(kind)).map(subscriptionOf)).size;
+        expect([integer(driver, "PUBLISH", channel, "m"), integer(driver, "SPUBLISH", channel, "m")]).toEqual([
+          count("channel", "pattern"),
+          count("shard"),
+        ]);
+      }
+    }
+    for (const [at, change] of changes.entries()) {
+      const { action, generation, kind, name, series, subscriber } = change;
+      expect(report(driver, series, at + 1, 0, kind, name, action, holderOf(subscriber, generation))).toBe("simple");
+      holds = holds.filter((each) => {
+        const isSameHold = each.generation === generation && each.series === series;
+        const isEnded = action === "end" && each.generation < generation;
+        return subscriptionOf(each) !== subscriptionOf(change) || !(isSameHold || isEnded);
+      });
+      if (action === "hold") holds.push(change);
+      compare();
+    }
+    for (const ended of ["x", "y"]) {
+      driver.run("SUBSCRIBERS.DOUBT", "0", ended);
+      passSeconds(driver, 5);
+      holds = holds.filter(({ series }) => series !== ended);
+      compare();
     }
     expect([driver.recordsOf("redis.subscribers"), driver.miscounted()]).toEqual([[], []]);
   });
@@ -112,14 +160,22 @@ it("PUBLISH tries no pattern whose beginning does not fit", () => {
   ]);
 });
 
-it.each(["channel", "pattern"] as const)("the price of a %s covers the steps of its two reports", (kind) => {
+it.each([
+  ["channel", "direct"],
+  ["pattern", "direct"],
+  ["channel", "proxied"],
+  ["pattern", "proxied"],
+] as const)("the price of a %s covers the steps of its two reports for a %s subscriber", (kind, way) => {
   for (const length of [4, 1000]) {
     const driver = new Driver();
     const names = Array.from({ length: 512 }, (_, at) => `${at}*`.padEnd(length, "x"));
     const limit = names.reduce((sum, name) => sum + stepsOfSubscription(kind, name) / 2, 0);
     expect(driver.run("SETTING.SET", "step-limit", String(Math.ceil(limit))).kind).toBe("simple");
-    const countsOf = (count: number) => names.flatMap((name) => [kind, tenantPrefix(16) + name, count]);
-    expect([report(driver, "x", 1, 0, ...countsOf(1)), report(driver, "x", 2, 1, ...countsOf(0))]).toEqual([
+    const entriesOf = (isOn: boolean) => {
+      const change = way === "direct" ? [Number(isOn)] : [isOn ? "hold" : "end", holderOf("a", 2)];
+      return names.flatMap((name) => [kind, tenantPrefix(16) + name, ...change]);
+    };
+    expect([report(driver, "x", 1, 0, ...entriesOf(true)), report(driver, "x", 2, 1, ...entriesOf(false))]).toEqual([
       "simple",
       "simple",
     ]);

@@ -33,7 +33,7 @@ const OF_CONNECTION = [
   ...["CLIENT TRACKING ON NOLOOP", "CLIENT TRACKING ON BCAST PREFIX s?", "CLIENT TRACKING OFF"],
   ...["CLIENT REPLY SKIP; INCR n", "CLIENT REPLY OFF; RPUSH log #; GET n; INCR n; CLIENT REPLY ON"],
 ];
-/** A switch closes a subscriber, so only the last pipeline subscribes. Its replies must still be complete. */
+/** A subscriber in RESP2 may run only few commands, so only the last pipeline subscribes. */
 export const SUBSCRIBING =
   "SUBSCRIBE a b; PSUBSCRIBE p; GET n; INCR n; UNSUBSCRIBE b a; PUNSUBSCRIBE; SSUBSCRIBE a; PING; SUNSUBSCRIBE";
 const GROUP = "XGROUP CREATE x g 0 MKSTREAM";

@@ -10,12 +10,28 @@ import {
   rangedInteger,
   syntaxError,
 } from "@quorate/machine";
-import { applyReport, type Count, doubt, hasEnded, readShares } from "./shares.ts";
+import { applyReport, type Count, doubt, HOLD_ACTIONS, HOLDER_BYTES, type HoldChange, hasEnded, type Report, readShares } from "./shares.ts";
 import { KINDS } from "./totals.ts";
 
 const SERIES_BYTES_MAX = 16;
 const NUMBER_MAX = 2 ** 48;
 const COUNT_MAX = 2 ** 24;
+
+function parseEntries(args: readonly string[]): Pick<Report, "counts" | "holds"> {
+  const counts: Count[] = [];
+  const holds: HoldChange[] = [];
+  for (let at = 0; at < args.length; ) {
+    const [kindWord, name, third, holder] = args.slice(at, at + 4);
+    const kind = KINDS.find((each) => each === kindWord);
+    if (kind === undefined || name === undefined || third === undefined) throw syntaxError();
+    const action = HOLD_ACTIONS.find((each) => each === third);
+    if (action === undefined) counts.push([kind, name, rangedInteger(third, 0, COUNT_MAX)]);
+    else if (holder?.length === HOLDER_BYTES) holds.push({ kind, name, action, holder });
+    else throw syntaxError();
+    at += action === undefined ? 3 : 4;
+  }
+  return { counts, holds };
+}
 
 export const subscriberCommands: CommandFamily = {
   name: "subscribers",
@@ -27,21 +43,16 @@ export const subscriberCommands: CommandFamily = {
       flags: ["write", "admin", "changes-no-keys"],
       keys: NO_KEYS,
       summary:
-        "Sets numbers of subscribers of an observer, or of the submitting member if the name is empty. `base` is the last applied report of the series, or 0. Returns null if the series lacks that report, has a later one, or has ended.",
+        "Sets numbers of subscribers of an observer, or of the submitting member if the name is empty. `base` is the last applied report of the series, or 0. A `holder` names a link of a proxy. Returns null if the series lacks that report, has a later one, or has ended.",
       isInternal: true,
-      syntax: "SUBSCRIBERS.REPORT observer series number base [<channel | pattern | shard> name count ...]",
+      syntax: "SUBSCRIBERS.REPORT observer series number base [<channel | pattern | shard> name <count | <hold | release | end> holder> ...]",
       examples: [
         { run: 'SUBSCRIBERS.REPORT "" a 1 0 channel news 2', reply: "OK" },
         { run: 'SUBSCRIBERS.REPORT "" a 1 0 channel news 3', reply: "(nil)" },
       ],
       run(context, [observer, series, number, base, ...args]) {
-        if (args.length % 3 !== 0 || series!.length > SERIES_BYTES_MAX) throw syntaxError();
-        const counts: Count[] = [];
-        for (let at = 0; at < args.length; at += 3) {
-          const kind = KINDS.find((each) => each === args[at]);
-          if (kind === undefined) throw syntaxError();
-          counts.push([kind, args[at + 1]!, rangedInteger(args[at + 2]!, 0, COUNT_MAX)]);
-        }
+        if (series!.length > SERIES_BYTES_MAX) throw syntaxError();
+        const entries = parseEntries(args);
         const numbers = { number: rangedInteger(number!, 1, NUMBER_MAX), base: rangedInteger(base!, 0, NUMBER_MAX) };
         // A member speaks for itself, and for the observers whose commands it forwards.
         const isOfObserver = observer !== "";
@@ -50,7 +61,7 @@ export const subscriberCommands: CommandFamily = {
           ? observers.find(({ name, removedAt }) => name === observer && removedAt === 0)?.number
           : context.author;
         if (replica === undefined || replica < 0) return NULL;
-        return applyReport(context, { ...numbers, counts, isOfObserver, replica, series: series! }) ? OK : NULL;
+        return applyReport(context, { ...numbers, ...entries, isOfObserver, replica, series: series! }) ? OK : NULL;
       },
     },
     {

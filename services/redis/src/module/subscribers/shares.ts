@@ -1,6 +1,10 @@
 // The part of each replica in the numbers of subscribers (docs/decisions/0051). A server reports its numbers in a series of numbered
 // reports, and the state keeps them as the share of that series. The totals are the sums of all shares.
 //
+// The subscribers of a proxy are not in those numbers, because two links have the same subscription for some time after a switch.
+// Instead, a share has a hold for each subscription of each link. The totals count a subscriber once for as long as any of its links
+// has a hold. So the order of the reports of the two replicas does not matter.
+//
 // A share ends if it is doubted, and gets no report for some seconds. A member doubts a share whose server does not answer it. The
 // server of an observer cannot be asked, so its share is always doubted. A doubt alone changes no number, so any member may raise
 // one. Without a doubt, no deadline is set, and the cluster stays idle.
@@ -9,6 +13,7 @@ import {
   type ByteString,
   type CommandContext,
   type DeadlineKind,
+  endOf,
   type HostRecords,
   PATTERN_BYTES_MAX,
   sized,
@@ -23,6 +28,24 @@ import { addToTotal, KINDS, numberIn, RECORDS, recordsAfter, type SubscriptionKi
 /** A name has the prefix of its tenant. */
 export type Count = readonly [kind: SubscriptionKind, name: ByteString, count: number];
 
+/** A holder names a link: it consists of the id of the subscriber, and of the generation of the link in big-endian order. */
+export const SUBSCRIBER_ID_BYTES = 16;
+export const HOLDER_BYTES: number = SUBSCRIBER_ID_BYTES + 4;
+
+/** `release` removes the hold of one link. `end` also removes those of earlier links, because the subscription itself has ended. */
+export const HOLD_ACTIONS = ["hold", "release", "end"] as const;
+export type HoldAction = (typeof HOLD_ACTIONS)[number];
+
+interface Hold {
+  readonly kind: SubscriptionKind;
+  readonly name: ByteString;
+  readonly holder: ByteString;
+}
+
+export interface HoldChange extends Hold {
+  readonly action: HoldAction;
+}
+
 export interface Report {
   readonly replica: MemberNumber;
   readonly isOfObserver: boolean;
@@ -31,6 +54,7 @@ export interface Report {
   /** The last report that the server knows to be applied; 0 if there is none. */
   readonly base: number;
   readonly counts: readonly Count[];
+  readonly holds: readonly HoldChange[];
 }
 
 export interface Share {
@@ -50,6 +74,9 @@ export interface Share {
 const SHARE_BYTES_MAX = 128 * 1024 * 1024;
 export const SUBSCRIPTIONS_BYTES_MAX: number = 2 * SHARE_BYTES_MAX;
 const COUNT_BYTES = 192;
+const HOLD_BYTES = 256;
+/** The number of earlier holds that one `end` removes. It bounds the work of a report. Further ones end with their own links. */
+const ENDED_HOLDS_MAX = 8;
 const SHARES_PER_REPLICA_MAX = 4;
 
 const CHECK = "redis.subscribers-check";
@@ -115,11 +142,17 @@ export function applyReport(context: CommandContext, report: Report): boolean {
   if (share === undefined || hasEnded(share) || share.number < base || share.number >= report.number) return false;
   share.number = report.number;
   share.misses = report.isOfObserver ? 1 : 0;
-  for (const count of report.counts) {
-    const [kind, name] = count;
-    // No PUBLISH can name a longer channel.
-    const bytesMax = kind === "pattern" ? PATTERN_BYTES_MAX : context.config.keyBytesMax;
-    if (withoutTenant(name).length <= bytesMax) setCount(context.records(RECORDS), share, count);
+  const records = context.records(RECORDS);
+  // No PUBLISH can name a longer channel.
+  const fits = (kind: SubscriptionKind, name: ByteString): boolean =>
+    withoutTenant(name).length <= (kind === "pattern" ? PATTERN_BYTES_MAX : context.config.keyBytesMax);
+  for (const count of report.counts) if (fits(count[0], count[1])) setCount(records, share, count);
+  // A Byzantine member sees all holders in the log, and must not end the holds at other members.
+  const trusting = context.membership.isByzantine ? [share] : shares;
+  for (const change of report.holds) {
+    if (!fits(change.kind, change.name)) continue;
+    setHold(records, share, change, change.action === "hold");
+    if (change.action === "end") releaseEarlierHolds(records, trusting, change);
   }
   if (share.bytes > SHARE_BYTES_MAX) throw errors.subscriberShares();
   saveShares(context, shares);
@@ -136,11 +169,43 @@ function setCount(records: HostRecords, share: Share, [kind, name, count]: Count
   addToTotal(records, kind, name, count - before);
 }
 
+/** Returns the beginning of the keys that list the holds of one subscription. The generation and the share follow. */
+const holdsPrefixOf = ({ holder, kind, name }: Hold): ByteString =>
+  `h${varint(KINDS.indexOf(kind))}${sized(name)}${holder.slice(0, SUBSCRIBER_ID_BYTES)}`;
+
+function setHold(records: HostRecords, share: Share, hold: Hold, isHeld: boolean): void {
+  const { holder, kind, name } = hold;
+  const key = prefixOf(share) + varint(KINDS.length + KINDS.indexOf(kind)) + holder + name;
+  if ((records.get(key) !== undefined) === isHeld) return;
+  const prefix = holdsPrefixOf(hold);
+  const keys = [key, prefix + holder.slice(SUBSCRIBER_ID_BYTES) + prefixOf(share)];
+  const more = isHeld ? 1 : -1;
+  share.bytes += more * (HOLD_BYTES + 3 * name.length);
+  if (!isHeld) for (const each of keys) records.delete(each);
+  const hasOtherHold = records.range({ from: prefix, to: endOf(prefix), limit: 1 }).length > 0;
+  if (!hasOtherHold) addToTotal(records, kind, name, more);
+  if (isHeld) for (const each of keys) records.put(each, "");
+}
+
+/** Removes the holds that the subscriber's earlier links have in these shares. A late report cannot remove that of a newer link. */
+function releaseEarlierHolds(records: HostRecords, shares: readonly Share[], hold: Hold): void {
+  const prefix = holdsPrefixOf(hold);
+  const to = prefix + hold.holder.slice(SUBSCRIBER_ID_BYTES);
+  for (const [key] of records.range({ from: prefix, to, limit: ENDED_HOLDS_MAX })) {
+    const share = shares.find((each) => prefixOf(each) === key.slice(to.length));
+    const holder = key.slice(to.length - HOLDER_BYTES, to.length);
+    if (share !== undefined) setHold(records, share, { ...hold, holder }, false);
+  }
+}
+
 /** Subtracts the numbers of an ended share from the totals, as far as the turn lasts. */
 function subtract(records: HostRecords, share: Share, turn: Turn): void {
   for (const [key] of recordsAfter(records, prefixOf(share), PAGE_SIZE)) {
     if (!turn.takeItem()) return;
-    setCount(records, share, [KINDS[key.charCodeAt(0)]!, key.slice(1), 0]);
+    const kind = KINDS[key.charCodeAt(0) % KINDS.length]!;
+    const rest = key.slice(1);
+    if (key.charCodeAt(0) < KINDS.length) setCount(records, share, [kind, rest, 0]);
+    else setHold(records, share, { kind, holder: rest.slice(0, HOLDER_BYTES), name: rest.slice(HOLDER_BYTES) }, false);
   }
 }
 

@@ -58,6 +58,7 @@ export class Proxies {
 
 export function traitsOf({ machineCommand, name, serverCommand }: Route): number {
   if (name === "ping" || name === "echo") return TRAIT.mayFail;
+  if (serverCommand?.group === "pubsub") return TRAIT.isAlone | TRAIT.changesSubscriptions;
   if (machineCommand === undefined) return TRAIT.isAlone | (serverCommand?.translate === undefined ? 0 : TRAIT.writes);
   if (name === "exec") return TRAIT.writes;
   if (name === "watch") return TRAIT.isAlone;
