@@ -4,11 +4,12 @@ import { randomUUID } from "node:crypto";
 import { type ByteString, copyOf } from "@quorate/machine";
 import { instruction } from "./link.ts";
 import type { Replica } from "./replica.ts";
+import type { Requests } from "./requests.ts";
 
 export class MessageStream {
   /** The last commit whose messages the client has got; empty if no link can continue them. */
-  position = "";
-  /** The replicas that could not continue the messages since the last restored link, with their reasons. */
+  #position = "";
+  /** The replicas that could not continue the messages since the last position, with their reasons. */
   readonly refusals: Map<Replica, string> = new Map();
   /** The messages since the position, without their first bytes. */
   #held: ByteString[] = [];
@@ -27,6 +28,19 @@ export class MessageStream {
     return instruction("SUBSCRIBER", this.#secret, ++this.#generation);
   }
 
+  /**
+   * Returns the first output for a link after a switch: the subscriptions that have waited, and the instruction for the replay. A
+   * link after a move ignores that instruction.
+   */
+  resume(requests: Requests): ByteString {
+    const { oldestArrivedAfter, state } = requests;
+    const subscriptions = state.isSubscribed || oldestArrivedAfter >= 0 ? requests.takeSubscriptions() : "";
+    // Only a subscriber gets positions regularly, so that of another client may be very old.
+    if (subscriptions !== "" && !state.isSubscribed && !this.#hasEnded)
+      this.#position = String(Math.max(Number(this.#position), oldestArrivedAfter));
+    return subscriptions + instruction("RESTORED", this.#position);
+  }
+
   add(message: ByteString): void {
     if (this.#hasEnded) return;
     this.#held.push(message);
@@ -38,7 +52,8 @@ export class MessageStream {
     let messages = "";
     for (const message of this.#held) messages += frame[0] + message;
     this.dropHeld();
-    if (!this.#hasEnded) this.position = copyOf(frame.slice(1));
+    this.refusals.clear();
+    if (!this.#hasEnded) this.#position = copyOf(frame.slice(1));
     return messages;
   }
 
@@ -51,7 +66,7 @@ export class MessageStream {
   /** Passes on no more messages, because a later one would hide a gap. */
   end(): void {
     this.#hasEnded = true;
-    this.position = "";
+    this.#position = "";
     this.dropHeld();
   }
 }

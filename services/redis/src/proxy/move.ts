@@ -3,7 +3,7 @@
 import type { ByteString } from "@quorate/machine";
 import { CURRENT, FRAME, type FrameType } from "../server/links/proxy-protocol.ts";
 import type { Cluster } from "./cluster.ts";
-import { Link, type LinkListener } from "./link.ts";
+import { instruction, Link, type LinkListener } from "./link.ts";
 import type { Replica } from "./replica.ts";
 
 export class Move implements LinkListener {
@@ -23,7 +23,7 @@ export class Move implements LinkListener {
     this.#user = user;
     this.#end = end;
     // The new replica catches up first. Otherwise a client that allows stale reads could miss its own writes.
-    this.link = new Link(cluster, to, restoring, this, CURRENT);
+    this.link = new Link(cluster, to, restoring, this, instruction("RESTORED", CURRENT));
   }
 
   frame(type: FrameType, content: ByteString): void {

@@ -12,6 +12,7 @@ const statusSchema: z.ZodType<Status> = z.tuple([
   z.enum(["current", "behind"]),
   z.string(),
   z.string(),
+  z.string().regex(/^\d+$/),
 ]);
 
 /** A replica is distant if its round trip is longer than the shortest by more than this. The zones of one region differ by less. */
@@ -40,6 +41,7 @@ export class Replica {
   member = "";
   runId = "";
   clusterId = "";
+  lastCommit = 0;
   /** Only new links depend on this. Under overload each replica is behind at times, and switches would add to the load. */
   hasCaughtUp = false;
   /** Whether any input has come from the replica since the last check. */
@@ -170,13 +172,14 @@ export class Replica {
   async #askStatus(): Promise<void> {
     this.#askedMs = 0;
     try {
-      const [clusterId, member, readiness, lag, runId, restoredFrom] = statusSchema.parse(
+      const [clusterId, member, readiness, lag, runId, restoredFrom, lastCommit] = statusSchema.parse(
         await this.ask("STATUS", LINK_VERSION),
       );
       this.clusterId = clusterId;
       if (readiness !== "unready") await this.#host.admit(this, restoredFrom);
       this.member = member;
       this.runId = runId;
+      this.lastCommit = Number(lastCommit);
       this.hasCaughtUp = lag === "current";
       this.hear();
       this.#enter(readiness);

@@ -111,7 +111,8 @@ export class Subscriptions {
   }
 
   remove(client: Subscriber, kind: SubscriptionKind, name: ByteString): void {
-    if (this.#stopDelivery(client, kind, name)) this.#stopCounting(client.connection.actor, kind, name, client.link?.holding);
+    if (this.#stopDelivery(client, kind, name))
+      this.#stopCounting(client.connection.actor, kind, name, client.link?.holding);
   }
 
   /** Removes all subscriptions of a client that has disconnected or was reset. With the name of a `link`, they count for its switch. */

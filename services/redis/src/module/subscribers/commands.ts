@@ -10,7 +10,17 @@ import {
   rangedInteger,
   syntaxError,
 } from "@quorate/machine";
-import { applyReport, type Count, doubt, HOLD_ACTIONS, HOLDER_BYTES, type HoldChange, hasEnded, type Report, readShares } from "./shares.ts";
+import {
+  applyReport,
+  type Count,
+  doubt,
+  HOLD_ACTIONS,
+  HOLDER_BYTES,
+  type HoldChange,
+  hasEnded,
+  type Report,
+  readShares,
+} from "./shares.ts";
 import { KINDS } from "./totals.ts";
 
 const SERIES_BYTES_MAX = 16;
@@ -20,7 +30,7 @@ const COUNT_MAX = 2 ** 24;
 function parseEntries(args: readonly string[]): Pick<Report, "counts" | "holds"> {
   const counts: Count[] = [];
   const holds: HoldChange[] = [];
-  for (let at = 0; at < args.length; ) {
+  for (let at = 0; at < args.length;) {
     const [kindWord, name, third, holder] = args.slice(at, at + 4);
     const kind = KINDS.find((each) => each === kindWord);
     if (kind === undefined || name === undefined || third === undefined) throw syntaxError();
@@ -45,7 +55,8 @@ export const subscriberCommands: CommandFamily = {
       summary:
         "Sets numbers of subscribers of an observer, or of the submitting member if the name is empty. `base` is the last applied report of the series, or 0. A `holder` names a link of a proxy. Returns null if the series lacks that report, has a later one, or has ended.",
       isInternal: true,
-      syntax: "SUBSCRIBERS.REPORT observer series number base [<channel | pattern | shard> name <count | <hold | release | end> holder> ...]",
+      syntax:
+        "SUBSCRIBERS.REPORT observer series number base [<channel | pattern | shard> name <count | <hold | release | end> holder> ...]",
       examples: [
         { run: 'SUBSCRIBERS.REPORT "" a 1 0 channel news 2', reply: "OK" },
         { run: 'SUBSCRIBERS.REPORT "" a 1 0 channel news 3', reply: "(nil)" },

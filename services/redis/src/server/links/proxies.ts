@@ -27,9 +27,17 @@ export class Proxies {
 
   /** Returns the answer to `PROXY STATUS`. */
   status(): Status {
-    const { genesis, name } = this.#replica;
+    const { appliedIndex, genesis, name } = this.#replica;
     const lag = performance.now() - this.#currentAt > SLOW_MS ? "behind" : "current";
-    return [genesis.clusterId, name, this.#readiness(), lag, this.#runId, genesis.restoredFrom ?? ""];
+    return [
+      genesis.clusterId,
+      name,
+      this.#readiness(),
+      lag,
+      this.#runId,
+      genesis.restoredFrom ?? "",
+      String(appliedIndex),
+    ];
   }
 
   /** A replica that is cut off reports a quorum until its links time out. A read that waits without commits shows that earlier. */
@@ -58,7 +66,8 @@ export class Proxies {
 
 export function traitsOf({ machineCommand, name, serverCommand }: Route): number {
   if (name === "ping" || name === "echo") return TRAIT.mayFail;
-  if (serverCommand?.group === "pubsub") return TRAIT.isAlone | TRAIT.changesSubscriptions;
+  if (serverCommand?.group === "pubsub")
+    return TRAIT.isAlone | TRAIT.changesSubscriptions | (name.endsWith("unsubscribe") ? 0 : TRAIT.subscribes);
   if (machineCommand === undefined) return TRAIT.isAlone | (serverCommand?.translate === undefined ? 0 : TRAIT.writes);
   if (name === "exec") return TRAIT.writes;
   if (name === "watch") return TRAIT.isAlone;
