@@ -191,7 +191,7 @@ jobs:
       - run: bash -c "$COMMAND"
       - if: failure()
         run: echo "::error::To repeat this job, run $COMMAND"
-  # socket-input.ts and watchdog.ts use internals of Node.js, and `engines` has no upper limit.
+  # Quorate uses private interfaces of Node.js (docs/contributing/node-internals.md), and `engines` has no upper limit.
   newest-node:
     runs-on: ubuntu-latest
     timeout-minutes: 30

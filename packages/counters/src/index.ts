@@ -1,5 +1,6 @@
 export { type Filled, fill, reuse } from "./fill.ts";
 export { keepAll, keepOnly, TextBuilder } from "./garbage.ts";
+export { isStackOverflow } from "./stack-overflow.ts";
 export {
   ALLOCATION_MAX,
   allocate,

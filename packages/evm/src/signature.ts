@@ -1,6 +1,6 @@
 // Recovers the address that made a secp256k1 signature.
 import { secp256k1 } from "@noble/curves/secp256k1.js";
-import { uncounted } from "@quorate/counters";
+import { isStackOverflow, uncounted } from "@quorate/counters";
 import { type Address, fromBigInt, keccak, toHex } from "./bytes.ts";
 
 /**
@@ -33,7 +33,7 @@ export function unlessRefused<T>(run: () => T): T | undefined {
   try {
     return run();
   } catch (error) {
-    if (error instanceof RangeError && error.message.startsWith("Maximum call stack")) throw error;
+    if (isStackOverflow(error)) throw error;
     return undefined;
   }
 }

@@ -1,10 +1,12 @@
 // A server accepts clients for a replica, in one protocol.
+
 import type { Server, Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import type { ClientsReport, CommandSummary } from "@quorate/client/api";
 import type { MemberNumber } from "@quorate/core";
 import { printAddress } from "./address.ts";
 import type { ServerTls } from "./certificates.ts";
+import { checkNode } from "./node-check/check-node.ts";
 import type { RunningReplica } from "./running-replica.ts";
 
 /** A server that accepts clients for a replica. A stopping replica closes the servers that its options have opened. */
@@ -92,9 +94,10 @@ export class ServerError extends Error {
   }
 }
 
-/** Makes a server listen on an address. Resolves when it listens, or rejects with a `ServerError`. */
-export function listenAt(where: Listen, server: Server, name: ClientServer["name"]): Promise<void> {
-  return new Promise((resolve, reject) => {
+/** Makes a server listen on an address. Resolves when it listens, or rejects with a `ServerError` or the error of `checkNode`. */
+export async function listenAt(where: Listen, server: Server, name: ClientServer["name"]): Promise<void> {
+  await checkNode();
+  await new Promise<void>((resolve, reject) => {
     const onError = (cause: Error): void => reject(new ServerError(name, where, cause));
     server.once("error", onError);
     server.listen(where, () => {

@@ -36,7 +36,6 @@ async function tlsSocketPair(): Promise<readonly [Socket, Socket]> {
   return [sender, receiver];
 }
 
-// This test fails if a version of Node.js changes the internals that `onInput` uses. Sockets then work, but more slowly.
 it.each([
   ["plain", socketPair],
   ["TLS", tlsSocketPair],

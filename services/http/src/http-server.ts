@@ -28,6 +28,7 @@ import {
   SiteGuard,
   showCertificate,
   tlsOptions,
+  unfinishedResponse,
 } from "@quorate/server";
 import { type WebSocket, WebSocketServer } from "ws";
 import { ClientGone, Exchange, type FaultControls, hasBody, type ServerContext } from "./exchange.ts";
@@ -535,11 +536,6 @@ function assignedOrClosed(response: ServerResponse, socket: Socket): Promise<voi
     response.once("socket", end);
     socket.once("close", end);
   });
-}
-
-/** Returns the earliest response of a connection that is not completely sent. Node.js has no public way to ask for it. */
-function unfinishedResponse(socket: Duplex): ServerResponse | undefined {
-  return (socket as { _httpMessage?: ServerResponse | null })._httpMessage ?? undefined;
 }
 
 /** Whether a route waits in `Exchange.body`, and so has submitted nothing. A route that ignores the body does not wait for it. */

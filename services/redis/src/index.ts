@@ -1,5 +1,5 @@
 // The Redis service.
-import { addressSchema, type Service } from "@quorate/server";
+import { addressSchema, checkNode, type Service } from "@quorate/server";
 import { z } from "zod";
 import { redisExtension } from "./connection/handler.ts";
 import { redisModule } from "./module/index.ts";
@@ -15,11 +15,14 @@ export { importRedis, type RedisSource } from "./import/import-redis.ts";
 export type { ImportCounts, ImportOptions } from "./import/import-writer.ts";
 export { RdbFile } from "./import/rdb-file.ts";
 export { type VerifyCounts, type VerifyOptions, verify } from "./import/verify.ts";
+export { checkScriptStack } from "./script-stack.ts";
 export { type RedisSettings, redisExtension };
 
 /** Creates the proxy of `quorate proxy`. Its code is loaded here, because no other verb needs it. */
-export const createProxy = async (options: ProxyOptions): Promise<RedisProxy> =>
-  new (await import("./proxy/proxy.ts")).RedisProxy(options);
+export async function createProxy(options: ProxyOptions): Promise<RedisProxy> {
+  await checkNode();
+  return new (await import("./proxy/proxy.ts")).RedisProxy(options);
+}
 
 export const redisService: Service<"redis", RedisSettings> = {
   name: "redis",

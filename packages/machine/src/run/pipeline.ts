@@ -1,7 +1,9 @@
 // Runs every unit of work: through the stages, and then inside a savepoint and a meter. Work that throws is undone.
 //
 // This file imports no feature. `stages.ts` lists the stages.
+
 import { InvariantError } from "@quorate/core";
+import { isStackOverflow } from "@quorate/counters";
 import { POSTPONED } from "../accounts/postponed.ts";
 import { DeclaredError, Interruption, OverBudget } from "../base/command-error.ts";
 import { errors } from "../base/errors.ts";
@@ -89,10 +91,3 @@ export function failureOf(
   context.reportDefect(error);
   return withEffect(errors.commandDefect.reply(name.toLowerCase()), "none");
 }
-
-/**
- * Whether an error is a stack overflow, judging by the message that V8 and other JavaScript engines give it. Such errors need
- * special handling, because the depth at which they occur depends on how the code was compiled, and so differs between replicas.
- */
-export const isStackOverflow = (error: unknown): boolean =>
-  error instanceof RangeError && error.message.startsWith("Maximum call stack size exceeded");

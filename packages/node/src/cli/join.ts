@@ -1,7 +1,7 @@
 // `quorate join`: makes the folder of a new member, joins the cluster, and runs the replica.
 import { resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
-import { parseJoinToken } from "@quorate/server";
+import { checkNode, parseJoinToken } from "@quorate/server";
 import { loadConfig } from "../config/load-config.ts";
 import { CONFIG_FILE } from "../config/new-cluster.ts";
 import { variableOf } from "../config/settings.ts";
@@ -48,6 +48,8 @@ Examples:
     if (fixed !== undefined) throw new UsageError(`unset ${fixed}: the token and --dir determine this setting`);
     const load = () =>
       loadConfig({ file: resolve(directory, CONFIG_FILE), env: context.env, flags, directory: process.cwd() });
+    // The first inquiry would report the failure as a member that does not answer.
+    await checkNode();
     // Loaded here, because the other verbs do not need the modules of a replica.
     const { joinCluster } = await import("./join/join-cluster.ts");
     await joinCluster({ token, directory, flags, address: options.address, load }, context);

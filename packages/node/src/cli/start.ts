@@ -1,7 +1,9 @@
 // `quorate start`: runs one replica in the foreground.
+
 import { dirname, join } from "node:path";
 import { type Command, Option } from "@commander-js/extra-typings";
 import { readS3Credentials, syncWithParents } from "@quorate/replica";
+import { checkNode } from "@quorate/server";
 import { type EffectiveSetting, type LoadedConfig, loadConfig } from "../config/load-config.ts";
 import { INITIAL_STATE_FILE } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
@@ -55,7 +57,11 @@ Examples:
     }
     const flags = flagsOf(options);
     const load = () => loadConfig({ file: options.config, env: context.env, flags, directory: process.cwd() });
-    if (!options.showConfig) return await runConfigured(load, options.rebuild === true, context);
+    if (!options.showConfig) {
+      // A bootstrap would otherwise take the failure for a member that does not answer, and try again forever.
+      await checkNode();
+      return await runConfigured(load, options.rebuild === true, context);
+    }
     const { settings } = await load();
     context.stdout(options.json ? `${JSON.stringify({ settings })}\n` : printSettings(settings));
   });

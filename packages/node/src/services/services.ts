@@ -4,7 +4,7 @@ import { etcdService } from "@quorate/etcd";
 import { httpService } from "@quorate/http";
 import { type LedgerGenesis, ledgerService } from "@quorate/ledger";
 import { type ApplicationModule, assertModules, type Module } from "@quorate/machine";
-import { redisService } from "@quorate/redis";
+import { checkScriptStack, redisService } from "@quorate/redis";
 import { searchService } from "@quorate/search";
 import type { ConnectionExtension, InitialMember, ServerDefinition, Service } from "@quorate/server";
 import { CONSOLE_DIRECTORY } from "./console-directory.ts";
@@ -78,12 +78,16 @@ export async function completeServices(
   return services && Object.fromEntries(await Promise.all(entries));
 }
 
-/** Returns the modules of the built-in services for this genesis, followed by the application's additional `modules`. */
+/**
+ * Returns the modules of the built-in services for this genesis, followed by the application's additional `modules`. Rejects with a
+ * `ConfigurationError` if this process cannot run them as other replicas do.
+ */
 export async function allModules(
   { services = {} }: Pick<Genesis, "services">,
   { modules = [] }: { readonly modules?: readonly ApplicationModule[] } = {},
 ): Promise<readonly Module[]> {
   assertModules(modules);
+  await checkScriptStack();
   const builtIn = await Promise.all(
     SERVICES.map(({ name, genesis, module }) =>
       services[name] === undefined ? module : genesis?.loadModule(services[name]),

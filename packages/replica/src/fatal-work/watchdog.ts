@@ -8,7 +8,7 @@
 import { Worker } from "node:worker_threads";
 import type { Millis } from "@quorate/core";
 import { MARK, MARK_NUMBERS } from "@quorate/engine";
-import type { Logger } from "@quorate/server";
+import { type Logger, unusableInterface } from "@quorate/server";
 import type { MarkFile } from "./mark-file.ts";
 
 export interface WatchdogOptions {
@@ -33,11 +33,12 @@ const GAP_MS = 4 * SAMPLE_MS;
  * The program of the thread. It is a text, because the thread must start quickly, and from any bundle.
  *
  * Node.js runs signal handlers on the main thread, which a stalled commit blocks. Only an internal module lets another thread
- * listen. Without that module, a stalled replica ends at the limit of its work instead.
+ * listen. The thread posts one message: null if that works, or else the error's text.
  */
 const PROGRAM = `
 const { openSync, writeSync } = require("node:fs");
-const { MARK, bytes, limit, member, numberCount, path, read, times } = require("node:worker_threads").workerData;
+const { parentPort, workerData } = require("node:worker_threads");
+const { MARK, bytes, limit, member, numberCount, path, read, times } = workerData;
 const mark = new Float64Array(bytes.buffer, 0, numberCount);
 const cpuMs = () => { const { system, user } = process.cpuUsage(); return (system + user) / 1000; };
 let last = { at: performance.now(), cpuMs: cpuMs(), commit: 0, step: 0, read: 0 };
@@ -45,7 +46,10 @@ let [stepMs, commitMs, readMs, stopMs, isStopping] = [0, 0, 0, 0, false];
 try {
   require("internal/process/signal").startListeningIfSignal("SIGTERM");
   process.on("SIGTERM", () => { isStopping = true; });
-} catch {}
+  parentPort.postMessage(null);
+} catch (error) {
+  parentPort.postMessage(error.message.split("\\n")[0]);
+}
 
 function end(isFatal, msg) {
   const copy = bytes.slice();
@@ -104,6 +108,7 @@ export class Watchdog {
   /** The number of the running read; 0 if there is none. */
   readonly #read = new Float64Array(new SharedArrayBuffer(Float64Array.BYTES_PER_ELEMENT));
   readonly #worker: Worker;
+  readonly #signalProblem: Promise<string | null>;
   #readCount = 0;
 
   constructor({ bytes, path }: MarkFile, { member, unitMs }: WatchdogOptions, logger: Logger) {
@@ -126,7 +131,16 @@ export class Watchdog {
     });
     this.#worker.on("error", (cause) => logger.error({ cause }, "the watchdog has failed; restart the replica"));
     this.#worker.on("exit", () => (this.#times[SAMPLED] = Infinity));
-    this.#worker.unref();
+    this.#signalProblem = new Promise((resolve) =>
+      this.#worker.once("message", resolve).once("exit", () => resolve(null)),
+    );
+    void this.#signalProblem.then(() => this.#worker.unref());
+  }
+
+  /** Waits for the start of the thread. Rejects with a `ConfigurationError` if this Node.js does not let it listen for signals. */
+  async started(): Promise<void> {
+    const problem = await this.#signalProblem;
+    if (problem !== null) throw unusableInterface("startListeningIfSignal in internal/process/signal", problem);
   }
 
   /** Sets how many times the default step limit a command may use. */

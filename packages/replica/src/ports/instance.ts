@@ -98,6 +98,7 @@ async function open(options: InstanceOptions): Promise<Instance> {
     if (data.blockLog !== undefined) data.blockLog.reusableBytes = () => store.reusableBytes;
     consensus = new Consensus({ ...consensusOptions, onFailure });
     await consensus.start(start);
+    await containment.watchdog?.started();
     options.onStep("replay");
     if (corruption !== undefined) throw new UnusableData(distrustAfter(corruption));
     isOpen = true;

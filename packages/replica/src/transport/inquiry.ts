@@ -5,7 +5,7 @@
 import { connect } from "node:net";
 import type { TLSSocket } from "node:tls";
 import { parseUntrustedJson } from "@quorate/machine";
-import { type Address, printAddress } from "@quorate/server";
+import { type Address, checkNode, printAddress } from "@quorate/server";
 import type { Refusal } from "./facts.ts";
 import { decodeAnswer, encodeInquiryHello, encodeSecretHello, HELLO_BYTES_MAX } from "./hello.ts";
 import type { JoinSecret } from "./join-secret.ts";
@@ -51,9 +51,10 @@ export interface InquiryOptions {
  * Sends one request to a replica's port for peers, and resolves with the answer. Rejects with an `InquiryError` if there is no
  * valid answer.
  */
-export function inquire(options: InquiryOptions, request: unknown): Promise<unknown> {
+export async function inquire(options: InquiryOptions, request: unknown): Promise<unknown> {
   const { address, genesisHash, identity, secret, signal, withinMs } = options;
-  return new Promise((resolve, reject) => {
+  await checkNode();
+  return await new Promise((resolve, reject) => {
     const raw = connect({ host: address.host, port: address.port, noDelay: true });
     const end = (): void => {
       clearTimeout(timer);

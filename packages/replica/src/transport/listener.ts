@@ -2,7 +2,7 @@
 // an inquiry until its end. The reads of all these connections take turns, and share the time of one client.
 import { createServer, type Server, type Socket } from "node:net";
 import type { TLSSocket } from "node:tls";
-import { type TlsReader, TlsTurns } from "@quorate/server";
+import { checkNode, type TlsReader, TlsTurns } from "@quorate/server";
 import type { Refusal } from "./facts.ts";
 import {
   decodeAnswer,
@@ -47,6 +47,7 @@ export class Listener {
   readonly #turns = new TlsTurns();
   /** Connections with a pending handshake, oldest first. */
   readonly #pending = new Set<PendingConnection>();
+  #isClosed = false;
   /** The port on which the listener listens, or last listened; 0 before `open`. */
   port = 0;
 
@@ -61,6 +62,8 @@ export class Listener {
   }
 
   async open(host: string, port: number): Promise<void> {
+    await checkNode();
+    if (this.#isClosed) return;
     await new Promise<void>((resolve, reject) => {
       this.#server.once("error", (cause) =>
         reject(
@@ -79,6 +82,7 @@ export class Listener {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     const closed = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     for (const connection of this.#pending) connection.drop();
     await closed;

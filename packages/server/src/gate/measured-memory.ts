@@ -13,16 +13,24 @@ export interface MeasuredMemory {
   collectGarbage(): void;
 }
 
-let collect: (() => void) | undefined;
+let collect: NodeJS.GCFunction | undefined = globalThis.gc;
+
+export function garbageCollector(): NodeJS.GCFunction {
+  if (collect !== undefined) return collect;
+  setFlagsFromString("--expose-gc");
+  try {
+    collect = runInNewContext("gc") as NodeJS.GCFunction;
+    return collect;
+  } finally {
+    // While a flag differs from its value at the start, V8 rejects all cached code.
+    setFlagsFromString("--no-expose-gc");
+  }
+}
 
 export const PROCESS_MEMORY: MeasuredMemory = {
   isShort() {
     const { external_memory: buffers, heap_size_limit: limit, used_heap_size: heap } = getHeapStatistics();
     return heap > HEAP_SHARE * limit || heap + buffers > TOTAL_SHARE * limit;
   },
-  collectGarbage() {
-    if (collect === undefined) setFlagsFromString("--expose-gc");
-    collect ??= runInNewContext("gc") as () => void;
-    collect();
-  },
+  collectGarbage: () => garbageCollector()(),
 };

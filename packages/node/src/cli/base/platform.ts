@@ -1,6 +1,6 @@
 // The systems and the versions of Node.js on which the command runs.
 import { StorageError } from "@quorate/replica";
-import type { Logger } from "@quorate/server";
+import { type Logger, TESTED_NODE_RELEASES } from "@quorate/server";
 
 /** The verbs that write no file. Windows refuses all others, so that a new verb is refused until it is listed here. */
 const VERBS_WITHOUT_FILES = [
@@ -17,7 +17,9 @@ const VERBS_WITHOUT_FILES = [
 ];
 
 /** The major versions of Node.js on which the CI runs the tests. */
-export const TESTED_NODE_VERSIONS: readonly number[] = [26];
+export const TESTED_NODE_VERSIONS: readonly number[] = [
+  ...new Set(TESTED_NODE_RELEASES.map((release) => Number.parseInt(release, 10))),
+];
 
 /** Throws on Windows if the verb may store data. Node.js can neither sync a directory there, nor lock one with a socket. */
 export function checkPlatform(verb: string): void {
@@ -28,7 +30,7 @@ export function checkPlatform(verb: string): void {
   );
 }
 
-/** Warns about an untested major version, because the servers replace methods of Node.js's sockets, which a version may bypass. */
+/** Warns about an untested major version, because `checkNode` cannot notice each change of the private interfaces. */
 export function checkNodeVersion(version: string, logger: Pick<Logger, "warn">): void {
   if (TESTED_NODE_VERSIONS.includes(Number.parseInt(version, 10))) return;
   logger.warn(
