@@ -250,6 +250,15 @@ groups:
           summary: The newest backup of {{ $labels.job }} is {{ $value | humanizeDuration }} old
           description: Check that a replica with the setting `backup` runs.
           repair: docs/backup.md#make-one-each-night
+      - alert: QuorateBackupsMissing
+        # Replicas without the setting `backup` have this metric too. One that is not ready may have missed the last backups.
+        expr: max by (job) (quorate_backups_missing and quorate_server_ready == 1) == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.job }} had scheduled backups, and no replica makes them now"
+          description: Give a member the setting `backup`, or run `SETTING.SET expect-backups no`.
+          repair: docs/backup.md#if-the-backups-have-ended
       - alert: QuorateCertificateExpiresSoon
         expr: quorate_certificate_expiry_time_seconds - time() < 30 * 86400
         labels: { severity: warning }

@@ -116,6 +116,20 @@ tests:
         expr: *firing
         exp_samples:
           - { labels: '{alertname="QuorateBackupOld"}', value: 1 }
+  - name: a restored cluster makes its first backup after an hour, and a replica that is cut off does not learn that
+    interval: 1m
+    input_series:
+      - { series: 'quorate_backups_missing{job="quorate", instance="a"}', values: "1x59 0x60" }
+      - { series: 'quorate_backups_missing{job="quorate", instance="b"}', values: "1x120" }
+      - { series: 'quorate_server_ready{job="quorate", instance="a"}', values: "1x120" }
+      - { series: 'quorate_server_ready{job="quorate", instance="b"}', values: "1x49 0x70" }
+    promql_expr_test:
+      - { eval_time: 20m, expr: *firing, exp_samples: [] }
+      - eval_time: 40m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="QuorateBackupsMissing"}', value: 1 }
+      - { eval_time: 70m, expr: 'ALERTS{alertname="QuorateBackupsMissing"}', exp_samples: [] }
   - name: import mode stays on
     interval: 1m
     input_series:

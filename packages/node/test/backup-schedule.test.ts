@@ -9,6 +9,8 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { createLocalCluster } from "../src/run/local-cluster.ts";
 import { write } from "./power/requests.ts";
 
+const HOUR_MS = 3_600_000;
+
 it("a replica makes a backup when the last one is old enough, and keeps the newest ones", async () => {
   const cluster = await createLocalCluster({ replicas: 1 });
   const options = { directory: temporaryDirectory("backups"), everyHours: 1, keep: 2 };
@@ -77,4 +79,40 @@ it("the backups of a member with the name .. stay in the folder of its cluster",
   const find = () => readdirSync(directory, { recursive: true, encoding: "utf8" }).find((path) => /backup$/.test(path));
   await waitUntil(() => find() !== undefined).finally(end);
   expect(find()).toContain(join(cluster.genesis.clusterId, "%2E%2E", "quorate-"));
+});
+
+it("every replica warns two hours after a backup was due, even if none has the schedule any more", async () => {
+  const cluster = await createLocalCluster({ replicas: 3 });
+  onTestFinished(() => cluster.close());
+  await write(cluster.replica(0), "SET a 1");
+  const options = { directory: temporaryDirectory("backups"), everyHours: 5, keep: 1 };
+  const { stop } = scheduleBackups(cluster.replica(0), options, {
+    instruments: createMetrics().instruments,
+    logger: SILENT,
+  });
+  const other = cluster.replica(1);
+  const now = Date.now();
+  await waitUntil(() => (other.stats()?.backupDueAt ?? 0) > now + HOUR_MS).finally(stop);
+  const warnsAfter = (hours: number): boolean => {
+    using _ = vi.spyOn(other, "unixTime").mockReturnValue(now + hours * HOUR_MS);
+    return other.explain().diagnostics.some(({ kind }) => kind === "backups-missing");
+  };
+  expect([0, 6.9, 7.1].map(warnsAfter)).toEqual([false, false, true]);
+});
+
+it("a replica makes its first backup even if the cluster refuses to remember that", async () => {
+  const cluster = await createLocalCluster({ replicas: 1 });
+  onTestFinished(() => cluster.close());
+  const replica = cluster.replica(0);
+  await write(replica, "SET a 1");
+  const submit = replica.submit.bind(replica);
+  vi.spyOn(replica, "submit").mockImplementation((submission, done) =>
+    submit({ ...submission, words: submission.words.with(1, Buffer.from("invalid")) }, done),
+  );
+  const directory = temporaryDirectory("backups");
+  const tools = { instruments: createMetrics().instruments, logger: SILENT };
+  const { stop } = scheduleBackups(replica, { directory, everyHours: 1, keep: 1 }, tools);
+  const paths = () => readdirSync(directory, { recursive: true, encoding: "utf8" });
+  await waitUntil(() => paths().some((path) => path.endsWith(".backup"))).finally(stop);
+  expect(replica.stats()?.backupDueAt).toBeUndefined();
 });

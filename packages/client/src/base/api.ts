@@ -752,6 +752,7 @@ export type DiagnosticKind =
   | "encryption-incomplete"
   | "default-user-open"
   | "import-mode"
+  | "backups-missing"
   | "work-suspended"
   | "work-fatal"
   | "work-skipped"

@@ -170,6 +170,10 @@ export function inChinese({ amount = 0, kind, members = [], wait }: Diagnostic, 
       "集群处于导入模式：不淘汰任何键，只有租户的键会过期",
       "请完成导入；如要放弃，以管理员身份运行 CONFIG SET import-mode no",
     ],
+    "backups-missing": [
+      "集群应有定时备份，但没有副本按时完成备份",
+      "请为一个成员添加 backup 设置，或检查其日志；如不再需要备份，以管理员身份运行 SETTING.SET expect-backups no",
+    ],
     "work-suspended": [
       `${amount} 项工作执行失败，已被挂起`,
       "以管理员身份运行 WORK.LIST；排除原因后运行 WORK.RETRY，或运行 WORK.DROP",

@@ -1,5 +1,6 @@
 // `quorate init` and `quorate restore`: create the keys, the genesis and a folder for each member of a new cluster. A restored
 // one starts with the content of a backup.
+
 import { resolve } from "node:path";
 import { type Command, Option } from "@commander-js/extra-typings";
 import { checkLevel, defaultCrash, printTolerance, STAKE_TOTAL_MAX, stakeWords, totalStake } from "@quorate/core";
@@ -25,6 +26,7 @@ import { rewind } from "./archive/rewind.ts";
 import { UsageError } from "./base/exit-code.ts";
 import { type Context, commandName } from "./base/io.ts";
 import { servicesWithLedger } from "./base/ledger-option.ts";
+import { MISSING_BACKUPS } from "./base/missing-backups.ts";
 import {
   checkOneForEach,
   HEAP_MIB_HELP,
@@ -125,6 +127,7 @@ members. Its folder of each member also contains the backup, which the member re
 If this version no longer supports the level of the backup, the cluster gets the lowest supported level.
 Without --value-mib, the largest value has the same size as in the old cluster.
 A backup has no settings of replicas: without --secure, the new cluster serves clients without TLS.
+It also makes no scheduled backups; if the old cluster had them, this command, explain and an alert say so.
 With --secure, the new administrator replaces a user of the same name in the backup. Add --authority with the
 folder of the old cluster, so that clients keep their ca.crt and their certificates.
 An encrypted backup needs its key. Each member then gets that option as a setting, and encrypts its data.
@@ -152,6 +155,7 @@ Examples:
           encryption,
         });
         if (options.secure !== true) context.stderr(WITHOUT_TLS);
+        if (facts.expectsBackups === true) context.stderr(MISSING_BACKUPS);
       };
       if (until === undefined && !namesFolder(place)) return await restore(place, place);
       // A replay can take long, so a mistake in the options must show before it.

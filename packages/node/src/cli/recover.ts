@@ -1,14 +1,16 @@
 // `quorate recover`: continues a cluster that has lost its quorum for good as a new cluster of one member.
+
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
 import type { Command } from "@commander-js/extra-typings";
 import { genesisHash } from "@quorate/core";
-import { createNodeCrypto, nodeFiles, readCipher, StorageError } from "@quorate/replica";
+import { checkBackup, createNodeCrypto, nodeFiles, readCipher, StorageError } from "@quorate/replica";
 import { loadConfig } from "../config/load-config.ts";
-import { CONFIG_FILE } from "../config/new-cluster.ts";
+import { CONFIG_FILE, INITIAL_STATE_FILE } from "../config/new-cluster.ts";
 import { readReplicaFiles } from "../config/replica-files.ts";
 import { EXIT } from "./base/exit-code.ts";
 import { type Context, commandName } from "./base/io.ts";
+import { MISSING_BACKUPS } from "./base/missing-backups.ts";
 import { JSON_HELP, text } from "./base/options.ts";
 import { RemoteError } from "./base/remote.ts";
 import { withoutSettings } from "./encryption.ts";
@@ -91,7 +93,8 @@ async function apply(member: Member, options: ApplyOptions, context: Context): P
     });
   }
   const env = withoutSettings(context.env);
-  const { genesis } = await readReplicaFiles(await loadConfig({ file: config, env, flags: new Map(), directory }));
+  const loaded = await loadConfig({ file: config, env, flags: new Map(), directory });
+  const { genesis } = await readReplicaFiles(loaded);
   const quorate = commandName(context.env);
   const lines = [
     `${directory} is the only member of the new cluster ${genesis.clusterId}. Start it, and add members:`,
@@ -99,6 +102,10 @@ async function apply(member: Member, options: ApplyOptions, context: Context): P
     `  ${quorate} member add NAME`,
   ];
   context.stdout(`${options.json ? JSON.stringify({ cluster: genesis.clusterId, config }) : lines.join("\n")}\n`);
+  // The member keeps its own settings, but a lost member may have made the backups.
+  if (loaded.config.backup !== undefined) return;
+  const { facts } = await checkBackup(join(directory, INITIAL_STATE_FILE), member.encryptionKeys);
+  if (facts.expectsBackups === true) context.stderr(MISSING_BACKUPS);
 }
 
 /**

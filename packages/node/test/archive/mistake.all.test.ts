@@ -91,9 +91,8 @@ it("the runbook restores each write before a mistake, and none after it", async 
 
   // The copy goes to a secure cluster that has the keys from after the mistake.
   const [second, variables, copy] = examples.slice(3);
-  expect(await shell.run(second!.line, { names: { 1206: names["1206"], "/backups": folder } })).not.toContain(
-    "warning",
-  );
+  const printed = await shell.run(second!.line, { names: { 1206: names["1206"], "/backups": folder } });
+  expect(printed.match(/warning.*/g)).toEqual([expect.stringContaining("had scheduled backups")]);
   const start = "quorate start --config quorate.yaml";
   await Promise.all([
     shell.serve(start, { folder: "cluster/a" }),

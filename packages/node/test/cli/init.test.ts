@@ -32,7 +32,10 @@ function writeBackup(): string {
     close() {},
   } as unknown as MachineSnapshot;
   const old = { clusterId: "c".repeat(32), limits: { ...DEFAULT_LIMITS, valueBytesMax: 32 * 2 ** 20 } };
-  writeFileSync(path, Buffer.concat([...openBackup(snapshot, { lacksKeyAdministrator: false }, old).bytes]));
+  writeFileSync(
+    path,
+    Buffer.concat([...openBackup(snapshot, { expectsBackups: false, lacksKeyAdministrator: false }, old).bytes]),
+  );
   return path;
 }
 

@@ -144,6 +144,7 @@ it("a repeated sign-in writes nothing, a password counts only at its member, and
     expect(forwardingRefusal(cluster.replica(0), command, ["edge"])).toMatch(/observers forward only/);
   for (const command of [
     commandOf("app", "SET a 1"),
+    commandOf("", "BACKUP.DUE 1"),
     commandOf("", "LEVEL.SUPPORT 2 0123456789abcdef 00 edge"),
     commandOf("", "SUBSCRIBERS.REPORT edge a 1 0"),
   ])
@@ -359,4 +360,16 @@ it("an open cluster refuses its first user, and says how to guard it", async () 
   const { admin, quorate } = await open(false);
   expect(await quorate(["call", "USER.SET", "admin", "KEY", admin.publicKey, "+@all"], {})).toContain("--secure");
   expect(await quorate(["call", "USER.SIGNED"], {})).toBe("(integer) 0");
+});
+
+it("only a replica reports a backup, and only an administrator turns the expectation of backups off", async () => {
+  const { cluster, quorate } = await open();
+  const replica = cluster.replica(3);
+  const off = "SETTING.SET expect-backups no";
+  expect(await log(replica, commandOf("", "BACKUP.DUE 1"))).toBe("OK");
+  expect(await quorate(["call", "BACKUP.DUE", "2"])).toContain("NOPERM");
+  for (const user of ["", "eve", "admin"]) expect(await log(replica, commandOf(user, off))).toMatch(/NOPERM|NOAUTH/);
+  expect(replica.stats()?.backupDueAt).toBe(1);
+  expect(await quorate(["call", ...off.split(" ")])).toBe("OK");
+  expect(cluster.replica(0).stats()?.backupDueAt).toBeUndefined();
 });

@@ -31,6 +31,8 @@ export interface BackupFacts {
   readonly valueBytesMax: number;
   /** Whether the backed-up state has users, but no administrator with a signing key, which a cluster in Byzantine mode needs. */
   readonly lacksKeyAdministrator?: boolean;
+  /** Whether the backed-up state remembers that it had scheduled backups. */
+  readonly expectsBackups?: boolean;
 }
 
 /**
@@ -39,7 +41,7 @@ export interface BackupFacts {
  */
 export function openBackup(
   snapshot: MachineSnapshot,
-  { lacksKeyAdministrator }: { readonly lacksKeyAdministrator: boolean },
+  { expectsBackups, lacksKeyAdministrator }: Required<Pick<BackupFacts, "expectsBackups" | "lacksKeyAdministrator">>,
   { clusterId: cluster, limits, services }: Pick<Genesis, "clusterId" | "limits" | "services">,
   keys?: EncryptionKeys,
 ): OpenBackup {
@@ -51,6 +53,7 @@ export function openBackup(
     services,
     valueBytesMax: limits.valueBytesMax,
     lacksKeyAdministrator,
+    expectsBackups,
   });
   return { index, bytes: keys === undefined ? bytes : encryptBackup(bytes, keys[0]), close: () => snapshot.close() };
 }

@@ -1,6 +1,7 @@
 // Makes backups of a running replica at intervals, keeps the archive of its commits beside them, and deletes old ones.
 //
 // A backup contains all writes that were acknowledged before it became due. So a replica that is behind or cut off never has the newest name.
+
 import { once } from "node:events";
 import { join, posix } from "node:path";
 import { setTimeout } from "node:timers/promises";
@@ -8,6 +9,7 @@ import { currentBackup, type Instruments, type Logger, type OpenBackup, type Run
 import { CommitRecorder } from "./archive/recorder.ts";
 import { ArchiveWriter } from "./archive/writer.ts";
 import { type BackupPlace, folderPlace, s3Place } from "./backup-places.ts";
+import { DueReports } from "./due-reports.ts";
 import { archiveNameOf, backupNameOf, isArchiveName, isScheduledName, scheduledName, timeOfName } from "./names.ts";
 import { expiredNames } from "./retention.ts";
 import type { S3Location, S3Options } from "./s3/location.ts";
@@ -43,6 +45,8 @@ const HOUR_MS = 3_600_000;
 const CHECK_MS = 60_000;
 /** The pause between two attempts to confirm that the replica's state is up to date. */
 const CONFIRM_MS = 1_000;
+/** The attempts to record in the state that it has scheduled backups, before the first backup is made without that fact. */
+const REPORT_ATTEMPTS = 3;
 /** The pause while the name for a new backup, which has whole seconds, is taken. */
 const NAME_MS = 100;
 /** The time for which deleting old archive files may delay a backup that the archive needs, and the files between two checks. */
@@ -62,6 +66,7 @@ export function scheduleBackups(
   const { instruments } = tools;
   const ending = new AbortController();
   const closing = new AbortController();
+  const reports = new DueReports(replica, ending.signal);
   // The archive has its own signal, because it continues until the replica has stopped.
   const archivePlaces = placesOf(replica, options, closing.signal);
   // Each destination has its own schedule, so that a destination that hangs does not delay the other one.
@@ -69,7 +74,7 @@ export function scheduleBackups(
     (place, at) =>
       new Schedule(
         place,
-        { ...options, ...tools, replica, signal: ending.signal },
+        { ...options, ...tools, replica, reports, signal: ending.signal },
         { place: archivePlaces[at]!, signal: closing.signal },
       ),
   );
@@ -157,6 +162,7 @@ function placesOf(
 
 interface ScheduleOptions extends Pick<BackupScheduleOptions, "everyHours" | "keep">, ScheduleTools {
   readonly replica: RunningReplica;
+  readonly reports: DueReports;
   readonly signal: AbortSignal;
 }
 
@@ -214,14 +220,14 @@ class Schedule {
     const newest = names.findLast(isScheduledName);
     const lastTaken = backupNameOf(names.at(-1) ?? "");
     if (newest === undefined) this.#dueAt = Math.min(this.#dueAt, Date.now());
-    else await this.#setNewest(newest);
+    else await this.#setNewest(newest, { isNew: false });
     await this.archive?.resume(newest === lastTaken ? newest : undefined);
     if (Date.now() < this.#dueAt) {
       if (this.archive?.needsBackup !== true) return;
       await this.archive.checkRoom();
     }
     while (scheduledName() === lastTaken && !signal.aborted) await this.#pause(NAME_MS);
-    const backup = await this.#currentState();
+    const backup = await this.#stateForBackup();
     if (backup === undefined) return;
     const name = scheduledName();
     const finish = this.archive?.begin(name, backup.index);
@@ -236,7 +242,7 @@ class Schedule {
     }
     finish?.(true);
     logger.info({ path: this.place.locate(name), commit: backup.index }, "made a backup");
-    await this.#setNewest(name);
+    await this.#setNewest(name, { isNew: true });
     const rules = { keep, everyMs: everyHours * HOUR_MS, now: Date.now(), hasArchive: this.archive !== undefined };
     await this.#remove(expiredNames([...names, name, archiveNameOf(name)], rules));
   }
@@ -258,11 +264,27 @@ class Schedule {
     }
   }
 
-  async #setNewest(name: string): Promise<void> {
+  async #setNewest(name: string, age: { readonly isNew: boolean }): Promise<void> {
     this.newestAt = timeOfName(name);
     this.#dueAt = this.newestAt + this.#options.everyHours * HOUR_MS;
     this.#options.instruments.noteBackup(this.newestAt);
+    this.#options.reports.note(this.place.kind, this.#dueAt, age);
     if (this.archive !== undefined) this.archive.backupBytes = await this.place.usedBytes(name);
+  }
+
+  /**
+   * Like `#currentState`, but first lets the state remember that it has scheduled backups, so that a restore of the first one warns
+   * too. If the cluster refuses that write, for example with full disks, the backup matters more.
+   */
+  async #stateForBackup(): Promise<OpenBackup | undefined> {
+    const { reports } = this.#options;
+    for (let attempt = 0; ; attempt++) {
+      const backup = await this.#currentState();
+      if (backup === undefined || reports.isRemembered || attempt === REPORT_ATTEMPTS) return backup;
+      backup.close();
+      if (attempt > 0) await this.#pause(CONFIRM_MS);
+      await this.#unlessStopped(reports.reportFirst());
+    }
   }
 
   /**
@@ -280,13 +302,20 @@ class Schedule {
         continue;
       }
       const opening = currentBackup(replica, { check: () => signal.throwIfAborted() });
-      // A promise that outlives the race would keep the result of each race in memory.
-      const done = new AbortController();
-      const aborted = once(signal, "abort", { signal: done.signal }).then(() => undefined);
-      const outcome = await Promise.race([opening, aborted]).finally(() => done.abort());
+      const outcome = await this.#unlessStopped(opening);
       if (outcome?.kind === "open") return outcome.backup;
     }
     return undefined;
+  }
+
+  /** Resolves with undefined as soon as the schedule is stopped. */
+  async #unlessStopped<Result>(work: Promise<Result>): Promise<Result | undefined> {
+    const { signal } = this.#options;
+    if (signal.aborted) return undefined;
+    // A promise that outlives the race would keep the result of each race in memory.
+    const done = new AbortController();
+    const aborted = once(signal, "abort", { signal: done.signal }).then(() => undefined);
+    return await Promise.race([work, aborted]).finally(() => done.abort());
   }
 
   /** Pauses until the time has passed, the schedule is stopped, or the archive needs a backup. */

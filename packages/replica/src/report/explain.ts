@@ -2,7 +2,9 @@
 //
 // Guarantees: a replica that is not ready has a diagnostic with the reason, every member without a link is named, the most severe
 // diagnostic comes first, and each diagnostic says what to do.
+
 import type { Diagnostic, ExplainReport, StatusReport } from "@quorate/client/api";
+import { findInBackups } from "./explain-backups.ts";
 import { findInLearners, findInSpares, findOutsideEpoch, findSuccessor } from "./explain-change.ts";
 import { findInEncryption } from "./explain-encryption.ts";
 import { findSkippedWork } from "./explain-fatal-work.ts";
@@ -45,8 +47,8 @@ function findInOwnCluster(input: ExplainInput): Diagnostic[] {
   // A member that runs no epoch knows no rounds and no quorum.
   if (input.wait === "epoch-state" && !input.status.ready) return [...findWait(input), ...explainSpace(input)];
   const inCluster = [findWait, findInReplica, findInMembers, findInWindow, findInLearners, findInSpares, findInLevel];
-  return [...inCluster, findInUsers, findImport, findInWork, findSkippedWork, findInFeeds].flatMap((findIn) =>
-    findIn(input),
+  return [...inCluster, findInUsers, findImport, findInBackups, findInWork, findSkippedWork, findInFeeds].flatMap(
+    (findIn) => findIn(input),
   );
 }
 

@@ -1,9 +1,11 @@
 // Metrics that are read at each scrape: of the process, the status, the state, the disk and the links to other members.
+
 import { readdirSync, statfsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { MemberReport, StatusReport, TransferReport } from "@quorate/client/api";
 import type { Stats } from "@quorate/machine";
 import { type Instruments, type ServerTls, type SetValue, validUntil } from "@quorate/server";
+import { areBackupsMissing } from "../backup/due-reports.ts";
 import { type PeerFacts, peersByName, type TransportFacts } from "../transport/facts.ts";
 import { eventLoopLag } from "./event-loop-lag.ts";
 
@@ -44,6 +46,11 @@ export function addStateMetrics({ counterOf, gauge }: Instruments, stats: () => 
   count("data_bytes", "Size of the keys and values, as `maxmemory` counts it.", ({ data }) => data.bytes);
   count("data_limit_bytes", "The setting `maxmemory`; 0 without a limit.", ({ data }) => data.bytesMax);
   count("import_mode", "1 while `import-mode` suspends expiry and eviction.", ({ isImporting }) => Number(isImporting));
+  count(
+    "backups_missing",
+    "1 if the cluster expects scheduled backups, but has made none since a restore, or none for two hours after one was due.",
+    ({ backupDueAt }) => Number(areBackupsMissing(backupDueAt, Date.now())),
+  );
   const total = (name: string, help: string, read: (stats: Stats) => number): void => counterOf(name, help, of(read));
   total("keys_evicted_total", "Keys that the whole cluster has removed at `maxmemory`.", ({ data }) => data.evicted);
   total("keys_expired_total", "Keys that have expired.", ({ keyCounts }) => keyCounts.expired);

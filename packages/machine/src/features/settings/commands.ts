@@ -14,6 +14,7 @@ import { exceedsLimit } from "../../keys/eviction.ts";
 import { EVICTION_POLICIES } from "../../keys/key-uses.ts";
 import { authorizeTarget } from "../../run/authorize.ts";
 import type { BuiltInFamily, KernelContext } from "../../run/kernel-context.ts";
+import { backupDue, backupDueAt, expectBackups } from "./backups.ts";
 
 interface Setting {
   readonly name: string;
@@ -116,6 +117,15 @@ const SETTINGS: readonly Setting[] = [
       else throw syntaxError();
     },
   },
+  {
+    name: "expect-backups",
+    valueCount: 1,
+    get: (context) => bulk(backupDueAt(context) === undefined ? "no" : "yes"),
+    set(context, [value]) {
+      if (word(value) !== "yes" && word(value) !== "no") throw syntaxError();
+      expectBackups(context, word(value) === "yes");
+    },
+  },
 ];
 const NAMES = SETTINGS.map(({ name }) => name);
 
@@ -136,7 +146,7 @@ export const settingCommands: BuiltInFamily = {
       flags: ["readonly", "fast"],
       keys: NO_KEYS,
       summary:
-        "Returns a setting of the cluster. `memory-limit` returns the limit in bytes, the eviction policy, the current size of the keys and values, and the number of evicted keys; a key counts with its name, its value and 64 bytes. `step-limit` returns the limit of the calling user, and the setting of the cluster. In Byzantine mode, the default step limit depends on the member's stake, and a read shows the limit of an average member. `rate-limit` returns the bytes per second, and `import-mode` yes or no. `notify-keyspace-events` returns its flags, or null by default.",
+        "Returns a setting of the cluster. `memory-limit` returns the limit in bytes, the eviction policy, the current size of the keys and values, and the number of evicted keys; a key counts with its name, its value and 64 bytes. `step-limit` returns the limit of the calling user, and the setting of the cluster. In Byzantine mode, the default step limit depends on the member's stake, and a read shows the limit of an average member. `rate-limit` returns the bytes per second, and `import-mode` and `expect-backups` yes or no. `notify-keyspace-events` returns its flags, or null by default.",
       syntax: `SETTING.GET <${NAMES.join(" | ")}>`,
       examples: [
         { run: "SET a 1", reply: "OK" },
@@ -159,8 +169,8 @@ export const settingCommands: BuiltInFamily = {
       rules: { alias: "config|set" },
       keys: NO_KEYS,
       summary:
-        "Changes a setting on all replicas. Further settings may follow, each with its values. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `KEEP` leaves the limit or the policy as it is. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. The share of each member is proportional to its stake. `import-mode yes` suspends eviction, and the expiry of keys that belong to no tenant, while another server is the source of the data. `notify-keyspace-events` selects keyspace notifications with the flags of Redis; by default, clients get those to whose channels they subscribe by name. The permission rule `+config|set` covers this command too.",
-      syntax: `SETTING.SET {memory-limit {bytes | KEEP} <${EVICTION_POLICIES.join(" | ")} | KEEP> | step-limit steps | rate-limit bytes | import-mode <yes | no> | notify-keyspace-events {flags | DEFAULT}}`,
+        "Changes a setting on all replicas. Further settings may follow, each with its values. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `KEEP` leaves the limit or the policy as it is. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. The share of each member is proportional to its stake. `import-mode yes` suspends eviction, and the expiry of keys that belong to no tenant, while another server is the source of the data. `notify-keyspace-events` selects keyspace notifications with the flags of Redis; by default, clients get those to whose channels they subscribe by name. `expect-backups no` ends the warning that scheduled backups are missing; a replica that makes them turns the setting on. The permission rule `+config|set` covers this command too.",
+      syntax: `SETTING.SET {memory-limit {bytes | KEEP} <${EVICTION_POLICIES.join(" | ")} | KEEP> | step-limit steps | rate-limit bytes | import-mode <yes | no> | notify-keyspace-events {flags | DEFAULT} | expect-backups <yes | no>}`,
       examples: [
         { run: "SETTING.SET memory-limit 1000000 allkeys-lru", reply: "OK" },
         { run: "SETTING.SET memory-limit 2000000 KEEP", reply: "OK" },
@@ -188,5 +198,6 @@ export const settingCommands: BuiltInFamily = {
         return OK;
       },
     },
+    backupDue,
   ],
 };
