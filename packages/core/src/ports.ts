@@ -110,6 +110,11 @@ export interface TimedWork {
   /** The member whose block contains the command; `read` for a query, and `background` for work that no command has started. */
   readonly origin: MemberNumber | "read" | "background";
   readonly microseconds: number;
+  /**
+   * For a command from a block: the largest part that it has used of any limit of the commit budget, or of what its member's rate
+   * limits can save for a burst. It exceeds 1 for a very large command.
+   */
+  readonly load?: number | undefined;
 }
 
 export interface AppliedCommit<Reply> {

@@ -76,14 +76,14 @@ class LargeCommand {
   constructor(
     options: LargeCommandOptions,
     bytes: Uint8Array,
-    { clientSignature, notAfter, origin, pauseMsMax = 0, request }: Submission,
+    { clientSignature, connection, notAfter, origin, pauseMsMax = 0, request, waitMsMax }: Submission,
     answer: Answer,
   ) {
     this.#options = options;
     this.#bytes = bytes;
     this.#partBytes = partBytesOf(options);
     this.#count = Math.ceil(bytes.length / this.#partBytes);
-    this.#fields = { user: "", notAfter, origin, pauseMsMax, request };
+    this.#fields = { user: "", notAfter, origin, connection, pauseMsMax, request, waitMsMax };
     this.#answer = answer;
     this.#isSigned = clientSignature !== undefined;
   }

@@ -2,8 +2,8 @@
 import { bytesOf } from "@quorate/machine";
 import { pause, scaled, waitUntil } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
-import { expect, it } from "vitest";
-import { rpcWithRetries as rpc } from "./rpc.ts";
+import { expect, it, vi } from "vitest";
+import { post, request, rpcWithRetries as rpc } from "./rpc.ts";
 import { FUNDS, ledgerOf, SLOWEST, Wallet } from "./wallet.ts";
 
 /**
@@ -58,4 +58,19 @@ it("honest payments finish and balances add up while a member sends forged, repe
   expect(slow).toBeLessThanOrEqual(2 + (Date.now() - startedAt) / 3000);
   for (const index of [1, 2])
     expect((await rpc(cluster.httpUrl(index), "eth_getBlockByNumber", block.number)).hash).toBe(block.hash);
+});
+
+it("the transactions of a batch share the turns of their connection, and count as signed", async () => {
+  const alice = new Wallet(1);
+  const services = { ledger: ledgerOf([alice]) };
+  const cluster = await startCluster({ replicas: 1, durability: "memory", http: {}, services });
+  const replica = cluster.replica(0);
+  const submit = vi.spyOn(replica, "submit");
+  const batch = [1, 2, 3].map((value) =>
+    request("eth_sendRawTransaction", [alice.sign({ to: alice.address, value }).raw]),
+  );
+  await (await post(cluster.httpUrl(0), batch)).json();
+  const connections = submit.mock.calls.flatMap(([{ connection }]) => connection ?? []);
+  expect([connections.length, new Set(connections).size]).toEqual([3, 1]);
+  expect(replica.commands.get("eth.send")!.flags).toContain("copyable");
 });

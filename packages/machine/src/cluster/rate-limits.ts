@@ -122,6 +122,8 @@ export class RateLimits {
    * commands with the flag `overtakes` may do that, and in Byzantine mode at most `OVERTAKES_MAX` per member and commit.
    */
   readonly #overtakes = new Map<MemberNumber, number>();
+  #stepsLoad = 0;
+  #bytesLoad = 0;
 
   constructor(parts: RateLimitParts) {
     this.#parts = parts;
@@ -176,17 +178,41 @@ export class RateLimits {
     return Math.max(this.#steps.readyAt(payer, SAVED_MS), this.#bytesReadyAt(payer));
   }
 
+  /**
+   * Returns the part of a burst that the member's rate limits allow at the log time `time`, by the emptier of its token buckets. It
+   * is at most 1, negative for a member in debt, and infinite in crash mode.
+   */
+  leftAt(author: MemberNumber, time: Millis): number {
+    if (this.#rates.size === 0) return Number.POSITIVE_INFINITY;
+    const payer = this.#payerFor(author);
+    const steps = (time - this.#steps.readyAt(payer, SAVED_MS)) / SAVED_MS;
+    return Math.min(1, steps, (time - this.#bytesReadyAt(payer)) / this.#bytesSavedMs(payer));
+  }
+
+  /** Returns the part of a burst that was charged since the last call, of the steps or of the bytes, whichever is more. */
+  takeLoad(): number {
+    const load = Math.max(this.#stepsLoad, this.#bytesLoad);
+    this.#stepsLoad = 0;
+    this.#bytesLoad = 0;
+    return load;
+  }
+
   #bytesReadyAt(payer: MemberNumber): Millis {
+    return this.#bytes.readyAt(payer, this.#bytesSavedMs(payer));
+  }
+
+  #bytesSavedMs(payer: MemberNumber): Millis {
     const savedBytes = SAVED_COMMANDS * this.#parts.config.commandBytesMax;
-    const savedMs = Math.max(SAVED_MS, Math.floor((1000 * savedBytes) / this.#rates.get(payer)!.bytes));
-    return this.#bytes.readyAt(payer, savedMs);
+    return Math.max(SAVED_MS, Math.floor((1000 * savedBytes) / this.#rates.get(payer)!.bytes));
   }
 
   /** Charges the steps of one command to its member's rate limit. */
   spend(author: MemberNumber, steps: number): void {
     if (steps <= FREE_STEPS || this.#rates.size === 0) return;
     const payer = this.#payerFor(author);
-    this.#steps.add(payer, steps - FREE_STEPS, this.#rates.get(payer)!.steps);
+    const perSecond = this.#rates.get(payer)!.steps;
+    this.#steps.add(payer, steps - FREE_STEPS, perSecond);
+    this.#stepsLoad += (1000 * (steps - FREE_STEPS)) / perSecond / SAVED_MS;
   }
 
   /**
@@ -198,7 +224,9 @@ export class RateLimits {
     const payer = this.#payerFor(author);
     // Only `RESUME` and reports run then. If they counted, a member with a low rate limit would never recover.
     if (this.#bytesReadyAt(payer) > this.#parts.meta.time) return;
-    this.#bytes.add(payer, COMMAND_BYTES + bytes, this.#rates.get(payer)!.bytes);
+    const perSecond = this.#rates.get(payer)!.bytes;
+    this.#bytes.add(payer, COMMAND_BYTES + bytes, perSecond);
+    this.#bytesLoad += (1000 * (COMMAND_BYTES + bytes)) / perSecond / this.#bytesSavedMs(payer);
   }
 
   /**

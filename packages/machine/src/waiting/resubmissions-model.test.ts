@@ -1,15 +1,20 @@
-// Runs `Resubmissions` against a model of the log, with random postponements, expiries, full queues, failures and stops.
+// Runs `Resubmissions` against a model of the log, with random postponements, expiries, rate limits, full queues, failures and stops.
 import { scaled } from "@quorate/test-kit";
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
 import { RESUME } from "../accounts/postponed.ts";
-import { byteString } from "../base/byte-string.ts";
+import { byteString, bytesOf } from "../base/byte-string.ts";
 import { OK } from "../base/reply.ts";
 import { heldBytes } from "../base/sizes.ts";
-import { Resubmissions } from "./resubmissions.ts";
+import { type ResubmissionOptions, Resubmissions } from "./resubmissions.ts";
 import type { Outcome, Submission } from "./submission.ts";
 
 const WORDS = [Uint8Array.of(0)];
+/** A command that has a signature among its arguments. */
+const COPYABLE_WORDS = [bytesOf("c")];
+const COMMANDS = new Map([
+  ["c", { name: "C", flags: ["copyable"] }],
+]) as unknown as ResubmissionOptions["machine"]["commands"];
 /** The memory that a waiting command counts. */
 const COMMAND_BYTES = 256 + heldBytes(WORDS);
 const WAITING_MS_MAX = 5000;
@@ -24,6 +29,7 @@ interface Command {
   readonly submittedAt: number;
   /** It has a reply after its client's time-out. */
   readonly request: { reply: typeof OK | undefined };
+  readonly isSigned: boolean;
   state: "held" | "logged" | "returned" | "dropped" | "applied" | "answered";
   notAfter: number;
 }
@@ -33,6 +39,7 @@ const STEP = fc.oneof(
   { weight: 6, arbitrary: fc.record({ kind: fc.constantFrom("apply", "apply", "postpone", "expire", "drop") }) },
   { weight: 3, arbitrary: fc.record({ kind: fc.constant("wait"), ms: fc.constantFrom(10, 20, 1000, 4980, 5000) }) },
   { weight: 2, arbitrary: fc.record({ kind: fc.constant("room"), room: fc.constantFrom(0, 1, 3, 100) }) },
+  { weight: 2, arbitrary: fc.record({ kind: fc.constant("limit"), left: fc.constantFrom(-1, 0.001, 0.01, 1) }) },
   {
     weight: 1,
     arbitrary: fc.record({ kind: fc.constantFrom("pause", "time-out", "lose-resume", "toggle-quorum", "stop") }),
@@ -52,6 +59,10 @@ class Model {
   readonly #pausedMs: number;
   /** The commands belong to this many users in turn, also within one origin. */
   readonly #userCount: number;
+  /** The first two origins share a network connection. */
+  readonly #connection = {};
+  /** What is left of the rate limit; infinite while there is none. */
+  #left = Infinity;
   room = 100;
   hasQuorum = true;
   #now = 0;
@@ -69,6 +80,8 @@ class Model {
     this.#pausedMs = pausedMs;
     this.resubmissions = new Resubmissions({
       send: (submission, answer) => this.#send(submission, answer),
+      machine: { commands: COMMANDS, isApplying: false, rateLimitLeft: () => this.#left },
+      author: () => 0,
       now: () => this.#now,
       pausedMs: () => pausedMs,
       after: (delay, run) => void this.#timers.push({ at: this.#now + delay, run }),
@@ -92,6 +105,7 @@ class Model {
     if (command === undefined) expect(byteString(submission.words[0]!)).toBe(RESUME);
     else {
       expect(["held", "returned"]).toContain(command.state);
+      expect(this.#left).toBeGreaterThan(0);
       expect(this.#awaited.filter(({ state }) => state === "logged")).toEqual([]);
       this.#awaited = [];
       expect(submission.notAfter).toBeLessThanOrEqual(
@@ -110,17 +124,20 @@ class Model {
     const number = this.commands.length;
     const held = this.#countOf("held");
     const waiting = this.#countOf("held", "returned");
-    const command: Command = { number, origin, submittedAt: this.#now, request, state: "held", notAfter: 0 };
+    const isSigned = number % 3 === 0;
+    const command: Command = { number, origin, submittedAt: this.#now, request, isSigned, state: "held", notAfter: 0 };
     this.commands.push(command);
     let isSubmitting = true;
     const submission = {
-      words: WORDS,
+      words: isSigned && number % 2 === 1 ? COPYABLE_WORDS : WORDS,
       user: String(number % this.#userCount),
       notAfter: 0,
       pauseMsMax: PAUSE_MS_MAX,
       mayRide: number % 2 === 0,
       origin,
+      connection: originAt < 2 ? this.#connection : undefined,
       request,
+      ...(isSigned && number % 2 === 0 && { clientSignature: new Uint8Array(64) }),
     };
     this.resubmissions.submit(submission, (outcome) => {
       expect(outcome === APPLIED ? ["applied"] : ["held", "returned", "dropped"]).toContain(command.state);
@@ -129,7 +146,8 @@ class Model {
         expect(outcome.reason).toBe(this.#refusal ?? (this.hasQuorum || "no-quorum"));
       else if (outcome.kind === "refused" && isSubmitting) expect(waiting).toBeGreaterThan(this.#heldMax);
       else if (outcome.kind === "refused") {
-        expect(command.state).toBe("held");
+        // After a block has carried a command, only a rate limit can cause its refusal, and only if it is unsigned.
+        if (isSigned || this.#left === Infinity) expect(command.state).toBe("held");
         expect(this.#now - this.#pausedMs - command.submittedAt).toBeGreaterThanOrEqual(WAITING_MS_MAX);
       }
       command.state = "answered";
@@ -165,6 +183,13 @@ class Model {
       this.resubmissions.ended(submission);
       answer(APPLIED);
     }
+    this.resubmissions.committed(0);
+  }
+
+  /** Lets the commands of other members, or a change of the stakes, change the rate limit. */
+  limit(left: number): void {
+    this.#left = left;
+    this.resubmissions.committed(0);
   }
 
   wait(ms: number): void {
@@ -224,6 +249,7 @@ it("each command is answered once, applied in the order of its origin, and refus
         if (step.kind === "submit") model.submit(step.origin, step.repeats);
         else if (step.kind === "wait") model.wait(step.ms);
         else if (step.kind === "room") model.room = step.room;
+        else if (step.kind === "limit") model.limit(step.left);
         else if (step.kind === "toggle-quorum") model.hasQuorum = !model.hasQuorum;
         else if (step.kind === "pause") model.pause();
         else if (step.kind === "lose-resume") model.loseResume();
@@ -232,6 +258,7 @@ it("each command is answered once, applied in the order of its origin, and refus
         model.check();
       }
       model.room = 100;
+      model.limit(1);
       for (let left = 1000; left > 0 && (model.log.length > 0 || model.resubmissions.isWaiting); left--) {
         model.commit("apply");
         model.wait(20);

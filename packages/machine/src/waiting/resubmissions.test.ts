@@ -14,7 +14,10 @@ function replicaWith(room: number, batchSize = 100) {
   const driver = new Driver({ config: { stepsPerCommit: 2000 } });
   const log: { submission: Submission; answer(outcome: Outcome): void }[] = [];
   const clock = { now: 0 };
+  driver.machine.observer.timer = { now: () => 0, timed: () => undefined };
   const resubmissions = new Resubmissions({
+    machine: driver.machine,
+    author: () => 0,
     send: (submission, answer) =>
       log.length < room ? log.push({ submission, answer }) : answer({ kind: "refused", reason: "overloaded" }),
     now: () => clock.now,
@@ -33,12 +36,12 @@ function replicaWith(room: number, batchSize = 100) {
     const payload = block.map(({ submission }) =>
       encoded(submission.words.map(byteString), isLate(submission) ? { notAfter: 0 } : {}),
     );
-    const { replies } = machine.apply({ index: machine.index + 1, time, chainDigest: "" }, [
+    const { replies, work } = machine.apply({ index: machine.index + 1, time, chainDigest: "" }, [
       { author: 0, timestamp: time, payload },
     ]);
     for (const [at, { answer, submission }] of block.entries()) {
       const reply = replies[0]![at]!;
-      const outcome: Outcome = { kind: "reply", reply, index: machine.index, block: undefined };
+      const outcome: Outcome = { kind: "reply", reply, index: machine.index, block: undefined, work: work[0]![at] };
       if (reply === POSTPONED) resubmissions.postponed(submission, answer, 0);
       else if (reply === EXPIRED) resubmissions.expired(submission, answer, 0, outcome);
       else {
@@ -46,6 +49,7 @@ function replicaWith(room: number, batchSize = 100) {
         answer(outcome);
       }
     }
+    resubmissions.committed(0);
   };
   const origins = Array.from({ length: 30 }, () => ({}));
   const outcomes: { origin: number; outcome?: Outcome }[] = [];
@@ -59,7 +63,7 @@ function replicaWith(room: number, batchSize = 100) {
       slot.outcome = outcome;
     });
   };
-  return { clock, commit, log, outcomes, resubmissions, submit };
+  return { clock, commit, log, origins, outcomes, resubmissions, submit };
 }
 
 function useFakeTimers(): void {
@@ -120,14 +124,14 @@ it("commands that expire during a pause are applied at most once, and never afte
 });
 
 it("an expired command gets the time of the pauses, up to its limit, unless it was overtaken", () => {
-  const { commit, log, outcomes, submit } = replicaWith(100);
+  const { commit, log, origins, outcomes, submit } = replicaWith(100);
   for (const origin of [0, 0, 1, 1, 2]) submit(origin, false);
   commit(3, () => true);
   commit(1);
   commit(1, () => true);
   commit(1);
   expect(log.map(({ submission }) => submission.notAfter)).toEqual([4000, 4000, 4000]);
-  commit(2);
+  commit(3, ({ origin }) => origin === origins[2]);
   for (let count = 0; count < 10; count++) commit(1, ({ origin }) => origin !== undefined);
   expect(outcomes.map(({ outcome }) => outcome?.kind === "reply" && outcome.reply)).toMatchObject([
     { value: 1 },
@@ -248,6 +252,8 @@ it("the commands that wait for a full queue have a memory limit, and a stop refu
 it("a postponed command whose client has gone is submitted again only if it writes", async () => {
   const sent: string[] = [];
   const resubmissions = new Resubmissions({
+    machine: new Driver().machine,
+    author: () => 0,
     send({ words }, answer) {
       sent.push(byteString(words[0]!));
       queueMicrotask(() => answer({ kind: "reply", reply: NULL, index: 1, block: undefined }));

@@ -1,13 +1,16 @@
-// Holds the commands that the machine has postponed, or for which the queue of the engine has no room. Clients see only a delay.
-// The commands of one origin keep their order.
+// Holds the commands that cannot start yet: those that the machine has postponed, and those for which the member's rate limit or the
+// queue of the engine has no room. They enter the log in the order of `FairQueue`. The commands of one origin keep their order.
 //
 // A waiting command is unanswered, so its connection soon stops reading from the client. That is the backpressure. The replica
 // refuses a command as overloaded only if it has waited too long, or if too many commands wait.
 //
+// A signed command cannot be refused once a block has carried it, because a Byzantine member can copy it (docs/safety.md, after rule
+// 22). So in Byzantine mode, a command enters the log only while the estimated load of the unanswered commands is less than what is
+// left of the rate limit. A wrong estimate costs only time: the machine enforces the limit, and postpones the excess.
+//
 // After the first postponed command, the machine postpones all commands of this replica until its `RESUME`. So the replica
 // submits `RESUME`, and holds new commands back. When `RESUME` has its reply, all earlier commands have theirs, and the replica
-// submits the postponed commands and the new ones. Users and origins that have caused a postponement come last, so that they cannot
-// delay the others with a series of large commands.
+// submits the postponed commands and the new ones.
 //
 // The replica submits the waiting commands in batches, each followed by `RESUME`. If a commit has room for only a few of them, a
 // long backlog would otherwise pass through the log again for each commit, and all other commands would wait behind it.
@@ -17,20 +20,36 @@
 // command of its origin has gone through, the expired command is answered with its error instead.
 //
 // Real replicas and the simulator run this same code.
-import type { Millis } from "@quorate/core";
+import type { MemberNumber, Millis } from "@quorate/core";
 import { RESUME } from "../accounts/postponed.ts";
-import { bytesOf } from "../base/byte-string.ts";
+import { byteString, bytesOf } from "../base/byte-string.ts";
+import { databaseOf } from "../base/database-names.ts";
 import { heldBytes } from "../base/sizes.ts";
+import type { CommandTable, TableEntry } from "../run/kernel-context.ts";
+import { type Charge, connectionOf, FairQueue, TURN_LOAD } from "./fair-queue.ts";
+import { LoadEstimates } from "./load-estimates.ts";
 import type { Outcome, RefusalReason, Submission } from "./submission.ts";
 
 type Answer = (outcome: Outcome) => void;
 
+/** The members of the class `Machine` that this file uses. This folder may not import that class. */
+interface LimitedMachine {
+  readonly commands: CommandTable;
+  readonly isApplying: boolean;
+  rateLimitLeft(member: MemberNumber, afterMs: Millis): number;
+}
+
 export interface ResubmissionOptions {
   /**
    * Submits a command to the log. The implementation must report what became of the command by calling `postponed`, `expired` or
-   * `ended` of `Resubmissions`.
+   * `ended` of `Resubmissions`. `arrivedAt` is the time since which the command has waited, if it has.
    */
-  send(submission: Submission, answer: Answer): void;
+  send(submission: Submission, answer: Answer, arrivedAt: Millis | undefined): void;
+  readonly machine: LimitedMachine;
+  /** Returns the member whose blocks carry the commands; undefined while `send` would forward or refuse them. */
+  author(): MemberNumber | undefined;
+  /** Called with the number of commands that are refused because they have waited too long. */
+  onOverdue?(count: number): void;
   /** Monotonic time. */
   now(): Millis;
   pausedMs(withinMs: Millis): Millis;
@@ -50,18 +69,36 @@ interface Waiting {
   readonly answer: Answer;
   /** The monotonic time at which the command was last submitted. */
   readonly since: Millis;
-  /** The time from which the command is refused as overloaded if the engine's queue is still full. */
-  readonly refusedAt: Millis;
+  /** The monotonic time at which the command was first submitted. */
+  readonly arrivedAt: Millis;
+  /** Whether the command is refused if it waits too long. */
+  readonly isRefusable: boolean;
 }
 
+/** A command in the log whose load counts, because it has waited or because its member has a rate limit. */
+interface InFlight {
+  readonly name: string;
+  /** The estimated load. */
+  readonly load: number;
+  /** This field and the next one are undefined if the command has not waited. */
+  readonly arrivedAt: Millis | undefined;
+  readonly charge: Charge | undefined;
+}
+
+/** The default of `Submission.waitMsMax`. */
+const WAIT_MS_MAX = 5000;
 /**
- * The longest time that a command waits for room in the engine's queue before it is refused. It is half of a command's time-out,
- * so that the client gets a definite refusal before the time-out would report an unknown outcome.
+ * The replica leaves what its rate limit allows in this time unused, so that a small error in an estimate causes no postponement.
+ * That costs no throughput, because the rate limit saves the rest for later commands.
  */
-const WAITING_MS_MAX = 5000;
+const RESERVE_MS = 50;
+/** Each command counts as at least this load, so that each turn ends. */
+const LOAD_MIN = 1 / 65_536;
+/** No command has a longer name. A forwarded command can have any first word. */
+const NAME_BYTES_MAX = 256;
 /** The memory of a waiting command, not counting its words. */
 const WAITING_BYTES = 256;
-const OVERLOADED_MS = 20;
+const RETRY_MS = 20;
 const OVERLOADED: Outcome = { kind: "refused", reason: "overloaded" };
 
 const RESUMPTION: Submission = { words: [bytesOf(RESUME)], user: "", notAfter: Number.MAX_SAFE_INTEGER };
@@ -80,7 +117,7 @@ export class Resubmissions {
    * - `idle`: no command waits for resubmission.
    * - `postponing`: commands wait, and `RESUME` is not submitted yet.
    * - `resuming`: `RESUME` is submitted, and has no reply yet.
-   * - `sending`: the waiting commands are being submitted.
+   * - `sending`: the waiting commands are being submitted, as far as there is room.
    */
   #state: "idle" | "postponing" | "resuming" | "sending" = "idle";
   #postponed: Waiting[] = [];
@@ -89,33 +126,32 @@ export class Resubmissions {
    * submitted again. They are grouped by their sender (`origin`), and each command maps to the outcome that reported its expiry.
    */
   readonly #expired = new Map<object, Map<Waiting, Outcome>>();
-  /**
-   * The commands that wait to be submitted. They are sent after the commands that the state machine has postponed (`#postponed`).
-   */
-  #held: Waiting[] = [];
-  /** The number of commands at the start of the waiting list `#held` that were already sent or refused. */
-  #sentCount = 0;
+  /** The commands that wait to be submitted. Those in `#postponed` join them when `RESUME` has its reply. */
+  readonly #held = new FairQueue<Waiting>();
   #heldBytes = 0;
   readonly #heldBytesByUser = new Map<string, number>();
-  /**
-   * Records which senders (`origin`) have caused the state machine to start postponing commands. These occasions are numbered,
-   * and the map has the number of each sender's last one. The waiting commands are submitted again in the order of their senders'
-   * numbers, so the sender that caused the latest postponement goes last.
-   */
-  readonly #causes = new WeakMap<object, number>();
-  /** The same for users, which can have many origins. It ranks before `#causes`, and is forgotten when no command waits. */
-  readonly #userCauses = new Map<string, number>();
-  #postponements = 0;
+  readonly #estimates = new LoadEstimates();
+  readonly #inFlight = new Map<Submission, InFlight>();
+  #loadInFlight = 0;
+  /** What was left of the rate limit when it was last read; undefined if a command may have used it since. */
+  #rateLimitLeft: number | undefined;
+  /** The monotonic time at which the machine began to apply the last commit. */
+  #committedAt: Millis;
   /** Whether the machine has postponed a command since the last `RESUME`. */
-  #hasCause = false;
+  #hasPostponed = false;
   #batchSize = 0;
-  /** The number of commands that the current batch can still take. There are no batches while only the engine's queue is full. */
+  /** The number of commands that the current batch can still take. There are no batches without a postponement. */
   #batchRoom = Infinity;
   /** The number of the timer that may still proceed. Raising it cancels that timer. */
   #timer = 0;
 
   constructor(options: ResubmissionOptions) {
     this.#options = options;
+    this.#committedAt = options.now();
+  }
+
+  get waitingCount(): number {
+    return this.#held.size + this.#postponed.length;
   }
 
   get isWaiting(): boolean {
@@ -132,25 +168,36 @@ export class Resubmissions {
 
   submit(submission: Submission, answer: Answer): void {
     const isIdle = this.#state === "idle";
-    if (isIdle && this.#trySend(submission, answer)) return;
+    if (isIdle && this.#trySendAtOnce(submission, answer)) return;
     if (this.#isFullFor(submission.user)) {
       answer(OVERLOADED);
       return;
     }
     const since = this.#options.now();
-    this.#hold({ submission, answer, since, refusedAt: since + WAITING_MS_MAX });
+    const waiting = { submission, answer, since, arrivedAt: since, isRefusable: true };
+    this.#held.add(waiting);
+    this.#count(waiting, 1);
     if (!isIdle) return;
     this.#state = "sending";
     this.#proceedLater();
   }
 
+  /** Reports that the machine has applied a commit, which took `tookMs`, and that its commands have their replies. */
+  committed(tookMs: Millis): void {
+    this.#committedAt = this.#options.now() - tookMs;
+    this.#rateLimitLeft = undefined;
+    if (this.#state === "sending") {
+      // A full queue of the engine waits for the timer, so that the commands enter it in large groups.
+      if (this.#isLimited) this.#sendWaiting();
+    } else if (this.#state === "idle" && this.#inFlight.size === 0 && this.#hasRoom) this.#held.forgive();
+  }
+
   postponed(submission: Submission, answer: Answer, since: Millis): void {
-    if (!this.#hasCause) {
-      this.#hasCause = true;
-      this.#causes.set(submission.origin ?? this, ++this.#postponements);
-      this.#userCauses.set(submission.user, this.#postponements);
-    }
-    this.#collect({ submission, answer, since, refusedAt: Infinity });
+    this.#hasPostponed = true;
+    const arrivedAt = this.#settle(submission, 0)?.arrivedAt ?? since;
+    // Without a rate limit, the command waits only for large commands, which time-outs do not count.
+    const isRefusable = this.#isLimited && !this.#isSigned(submission);
+    this.#collect({ submission, answer, since, arrivedAt, isRefusable });
   }
 
   /**
@@ -159,7 +206,8 @@ export class Resubmissions {
    * `outcome`.
    */
   expired(submission: Submission, answer: Answer, since: Millis, outcome: Outcome): void {
-    const waiting = { submission, answer, since, refusedAt: Infinity };
+    const arrivedAt = this.#settle(submission, 0)?.arrivedAt ?? since;
+    const waiting = { submission, answer, since, arrivedAt, isRefusable: false };
     if (this.#extended(waiting).notAfter === submission.notAfter) {
       answer(outcome);
       return;
@@ -203,16 +251,17 @@ export class Resubmissions {
 
   /** Refuses all commands that wait to be submitted. None of them was applied. */
   refuse(reason: RefusalReason): void {
-    this.#timer++;
     this.#becomeIdle();
-    for (const { answer } of this.#takeAll()) answer({ kind: "refused", reason });
+    this.#putBack(this.#takePostponed());
+    const all = this.#held.remove(() => "remove");
+    this.#answerAll(all, { kind: "refused", reason });
   }
 
   #becomeIdle(): void {
+    this.#timer++;
     this.#state = "idle";
     this.#batchSize = 0;
     this.#batchRoom = Infinity;
-    this.#userCauses.clear();
   }
 
   #isFullFor(user: string): boolean {
@@ -223,11 +272,6 @@ export class Resubmissions {
     return (this.#heldBytesByUser.get(user) ?? 0) > bytesMax || this.#heldBytes - most > bytesMax;
   }
 
-  #hold(waiting: Waiting): void {
-    this.#held.push(waiting);
-    this.#count(waiting, 1);
-  }
-
   #count({ submission }: Waiting, sign: 1 | -1): void {
     const bytes = sign * bytesHeldBy(submission);
     const own = (this.#heldBytesByUser.get(submission.user) ?? 0) + bytes;
@@ -236,96 +280,147 @@ export class Resubmissions {
     else this.#heldBytesByUser.set(submission.user, own);
   }
 
-  #takeAll(): readonly Waiting[] {
-    const all = this.#postponed.concat(this.#held.slice(this.#sentCount));
+  #takePostponed(): readonly Waiting[] {
+    const postponed = this.#postponed;
     this.#postponed = [];
     this.#expired.clear();
-    this.#held = [];
-    this.#sentCount = 0;
-    this.#heldBytes = 0;
-    this.#heldBytesByUser.clear();
-    this.#hasCause = false;
-    return all;
+    this.#hasPostponed = false;
+    return postponed;
   }
 
-  /**
-   * Sorts commands so that those who caused the latest postponements come last. The commands of an origin keep their order.
-   * The replica's own commands, which have no origin, come before all others.
-   */
-  #ranked(all: readonly Waiting[]): readonly Waiting[] {
-    const queues = new Map<object, Waiting[]>();
-    for (const waiting of all) {
-      const origin = waiting.submission.origin ?? this;
-      if (queues.get(origin)?.push(waiting) === undefined) queues.set(origin, [waiting]);
+  #putBack(all: readonly Waiting[]): void {
+    this.#held.putBack(all);
+    for (const waiting of all) this.#count(waiting, 1);
+  }
+
+  #answerAll(removed: readonly Waiting[], outcome: Outcome): void {
+    for (const waiting of removed) {
+      this.#count(waiting, -1);
+      waiting.answer(outcome);
     }
-    return [...queues]
-      .map(([origin, queue]) => ({
-        queue,
-        userCause: origin === this ? -1 : (this.#userCauses.get(queue[0]!.submission.user) ?? 0),
-        cause: this.#causes.get(origin) ?? 0,
-      }))
-      .sort((a, b) => a.userCause - b.userCause || a.cause - b.cause)
-      .flatMap(({ queue }) => queue);
   }
 
   #proceed(): void {
     this.#timer++;
-    const isDone = this.#state === "postponing" ? this.#resume() : this.#sendWaiting();
-    if (!isDone) this.#proceedLater();
+    if (this.#state === "postponing") this.#resume();
+    else if (!this.#sendWaiting()) this.#refuseOverdue();
+    if (this.#state === "postponing" || this.#state === "sending") this.#proceedLater();
   }
 
   #proceedLater(): void {
-    const timer = this.#timer;
-    this.#options.after(OVERLOADED_MS, () => {
+    const timer = ++this.#timer;
+    this.#options.after(RETRY_MS, () => {
       if (timer === this.#timer) this.#proceed();
     });
   }
 
-  #resume(): boolean {
+  #resume(): void {
     this.#state = "resuming";
     const isSent = this.#trySend(RESUMPTION, (outcome) => {
       if (outcome.kind !== "reply") return this.refuse(outcome.kind === "refused" ? outcome.reason : "recovering");
       this.#startBatch();
     });
     if (!isSent) this.#state = "postponing";
-    return isSent;
   }
 
   #startBatch(): void {
-    this.#batchSize = Math.max(this.#options.batchSize, this.#hasCause ? 0 : 2 * this.#batchSize);
+    this.#batchSize = Math.max(this.#options.batchSize, this.#hasPostponed ? 0 : 2 * this.#batchSize);
     this.#batchRoom = this.#batchSize;
-    const all = this.#takeAll();
+    this.#putBack(this.#takePostponed());
     // Abandoned reads free their memory now, instead of waiting for their batch.
-    const abandoned = all.filter(({ submission }) => isAbandonedRead(submission));
-    for (const waiting of this.#ranked(all)) if (!isAbandonedRead(waiting.submission)) this.#hold(waiting);
+    const abandoned = this.#held.remove(({ submission }) => (isAbandonedRead(submission) ? "remove" : "keep"));
     this.#state = "sending";
     this.#proceed();
-    for (const { answer } of abandoned) answer(OVERLOADED);
+    this.#answerAll(abandoned, OVERLOADED);
   }
 
+  /** Submits the waiting commands of this batch. Returns false if the rate limit or the engine's queue has no room for the next one. */
   #sendWaiting(): boolean {
-    const now = this.#options.now();
     // The answer to a refused command may submit new ones, or stop the replica.
-    while (this.#sentCount < this.#held.length) {
+    while (this.#held.size > 0) {
       if (this.#batchRoom <= 0) {
         this.awaitSent();
         return true;
       }
-      const waiting = this.#held[this.#sentCount++]!;
-      this.#count(waiting, -1);
-      if (isAbandonedRead(waiting.submission)) waiting.answer(OVERLOADED);
-      else if (this.#trySend(this.#extended(waiting), waiting.answer)) this.#batchRoom--;
-      else if (now - this.#options.pausedMs(now - waiting.since) >= waiting.refusedAt) waiting.answer(OVERLOADED);
-      else {
-        this.#count(waiting, 1);
-        this.#held.splice(0, this.#sentCount - 1);
-        this.#sentCount = 0;
-        return false;
-      }
+      // The replica's own commands are few, and its reports run even above the rate limit.
+      if (!this.#held.hasOwn && !this.#hasRoom) return false;
+      if (!this.#sendNext()) return false;
     }
-    this.#takeAll();
     this.#becomeIdle();
     return true;
+  }
+
+  /** Submits the command whose turn it is. Returns false if the engine's queue is full. */
+  #sendNext(): boolean {
+    const { item: waiting, load, charge } = this.#held.take(({ submission }) => this.#estimate(submission));
+    this.#count(waiting, -1);
+    if (isAbandonedRead(waiting.submission)) {
+      charge.settle(0);
+      waiting.answer(OVERLOADED);
+      return true;
+    }
+    const { answer, arrivedAt } = waiting;
+    const submission = this.#extended(waiting);
+    const isSent = this.#trySend(submission, answer, { name: this.#nameOf(submission), load, arrivedAt, charge });
+    if (isSent) this.#batchRoom--;
+    else this.#putBack([waiting]);
+    return isSent;
+  }
+
+  #refuseOverdue(): void {
+    const { onOverdue, pausedMs } = this.#options;
+    const now = this.#options.now();
+    // Computing the pauses takes time, and many commands have about the same age.
+    const pauses = new Map<Millis, Millis>();
+    const overdue = this.#held.remove(({ arrivedAt, isRefusable, submission: { waitMsMax = WAIT_MS_MAX } }) => {
+      if (!isRefusable) return "keep";
+      const waitedMs = now - arrivedAt;
+      if (waitedMs < waitMsMax) return "keep-rest";
+      const ageMs = RETRY_MS * Math.ceil(waitedMs / RETRY_MS);
+      if (!pauses.has(ageMs)) pauses.set(ageMs, pausedMs(ageMs));
+      return waitedMs - pauses.get(ageMs)! < waitMsMax ? "keep-rest" : "remove";
+    });
+    if (overdue.length > 0) onOverdue?.(overdue.length);
+    this.#answerAll(overdue, OVERLOADED);
+  }
+
+  get #isLimited(): boolean {
+    return (this.#rateLimitLeft ??= this.#readRateLimit()) !== Infinity;
+  }
+
+  /** Whether the rate limit will probably let a further command start. */
+  get #hasRoom(): boolean {
+    if (this.#loadInFlight < (this.#rateLimitLeft ?? 0)) return true;
+    this.#rateLimitLeft = this.#readRateLimit();
+    return this.#loadInFlight < this.#rateLimitLeft;
+  }
+
+  /** Reads what is left of the rate limit. It refills by the time since the last commit, because a wall clock may be wrong. */
+  #readRateLimit(): number {
+    const { machine } = this.#options;
+    const author = this.#options.author();
+    if (author === undefined) return Infinity;
+    const elapsedMs = machine.isApplying ? 0 : this.#options.now() - this.#committedAt;
+    return machine.rateLimitLeft(author, elapsedMs - RESERVE_MS);
+  }
+
+  #commandOf({ words }: Submission): TableEntry | undefined {
+    const first = words[0] && byteString(words[0].subarray(0, NAME_BYTES_MAX));
+    const name = databaseOf(first) === 0 ? first : words[1] && byteString(words[1].subarray(0, NAME_BYTES_MAX));
+    return name === undefined ? undefined : this.#options.machine.commands.get(name.toLowerCase());
+  }
+
+  #nameOf(submission: Submission): string {
+    return this.#commandOf(submission)?.name ?? "";
+  }
+
+  #estimate(submission: Submission, name = this.#nameOf(submission)): number {
+    return this.#estimates.of(name, connectionOf(submission));
+  }
+
+  /** Whether a member that has seen the command can submit it too. */
+  #isSigned(submission: Submission): boolean {
+    return submission.clientSignature !== undefined || this.#commandOf(submission)?.flags.includes("copyable") === true;
   }
 
   #extended({ since, submission }: Waiting): Submission {
@@ -333,16 +428,54 @@ export class Resubmissions {
     return extended(submission, pausedMs(now() - since));
   }
 
+  #trySendAtOnce(submission: Submission, answer: Answer): boolean {
+    if (!this.#isLimited) return this.#trySend(submission, answer);
+    if (submission.origin !== undefined && !this.#hasRoom) return false;
+    const name = this.#nameOf(submission);
+    const load = this.#estimate(submission, name);
+    return this.#trySend(submission, answer, { name, load, arrivedAt: undefined, charge: undefined });
+  }
+
   /** Submits a command. If the replica refuses it immediately because of an overload, returns false and does not call `answer`. */
-  #trySend(submission: Submission, answer: Answer): boolean {
+  #trySend(submission: Submission, answer: Answer, inFlight?: InFlight): boolean {
+    if (inFlight !== undefined) {
+      // A caller may submit the same object twice.
+      this.#settle(submission, undefined);
+      this.#inFlight.set(submission, inFlight);
+      this.#loadInFlight += inFlight.load;
+    }
     let isSending = true;
     let isOverloaded = false;
-    this.#options.send(submission, (outcome) => {
+    const receive: Answer = (outcome) => {
+      if (outcome.kind === "reply") this.#measure(submission, outcome.work?.load);
+      else this.#settle(submission, 0);
       if (isSending && outcome.kind === "refused" && outcome.reason === "overloaded") isOverloaded = true;
       else answer(outcome);
-    });
+    };
+    this.#options.send(submission, receive, inFlight?.arrivedAt);
     isSending = false;
     return !isOverloaded;
+  }
+
+  /** Records the load of a command that has run. A reply from another replica has no load. */
+  #measure(submission: Submission, measured: number | undefined): void {
+    const load = measured === undefined ? undefined : Math.max(LOAD_MIN, measured);
+    const inFlight = this.#settle(submission, load);
+    // A large command counts even if it has not waited, because the next one is likely to be postponed.
+    if (load !== undefined && (inFlight !== undefined || load > TURN_LOAD))
+      this.#estimates.record(inFlight?.name ?? this.#nameOf(submission), connectionOf(submission), load);
+  }
+
+  /** Stops counting a command as in flight, and charges `load` for it; by default the estimate. */
+  #settle(submission: Submission, load: number | undefined): InFlight | undefined {
+    const inFlight = this.#inFlight.size === 0 ? undefined : this.#inFlight.get(submission);
+    if (inFlight === undefined) return undefined;
+    this.#inFlight.delete(submission);
+    // Rounding errors must not add up.
+    this.#loadInFlight = this.#inFlight.size === 0 ? 0 : this.#loadInFlight - inFlight.load;
+    this.#rateLimitLeft = undefined;
+    inFlight.charge?.settle(load ?? inFlight.load);
+    return inFlight;
   }
 }
 

@@ -23,6 +23,16 @@ export interface Submission {
    * commands have no origin.
    */
   readonly origin?: object | undefined;
+  /**
+   * The network connection that the command came from, if it can have several origins. The connections of a user take turns while
+   * commands wait. The unanswered commands of an origin must have the same connection. Default: the origin.
+   */
+  readonly connection?: object | undefined;
+  /**
+   * The longest time that the command waits for its turn before it is refused, not counting large commands and backlogs. It should
+   * be half of the client's time-out, so that a refusal comes before the time-out would report an unknown outcome. Default: 5 s.
+   */
+  readonly waitMsMax?: Millis | undefined;
   /** Whether this is the whole command of a client, which may therefore leave in a rider (docs/safety.md). Default: false. */
   readonly mayRide?: boolean;
   readonly user: string;

@@ -3,13 +3,20 @@ import { bytesOf, POSTPONED } from "@quorate/machine";
 import { ClientCommand, type ClientCommandOptions, NO_OBSERVER } from "@quorate/replica/internals";
 import { createResubmissions, type Outcome } from "@quorate/server";
 import { atEnd } from "@quorate/test-kit";
+import { Driver } from "@quorate/test-kit/driver";
 import { expect, it, vi } from "vitest";
 import { call, createLocalCluster } from "../../src/index.ts";
 
 const REFUSED: Outcome = { kind: "refused", reason: "no-quorum" };
 
 function outcomeOf(isSigned: boolean, isProposed: boolean, end: (command: ClientCommand) => void): string | undefined {
-  const resubmissions = createResubmissions({ send: (_, answer) => answer(REFUSED), now: () => 0, pausedMs: () => 0 });
+  const resubmissions = createResubmissions({
+    send: (_, answer) => answer(REFUSED),
+    machine: new Driver().machine,
+    author: () => 0,
+    now: () => 0,
+    pausedMs: () => 0,
+  });
   const options = { clock: { monotonic: () => 0 }, observer: NO_OBSERVER, refusal: () => REFUSED, resubmissions };
   const submission = {
     words: [bytesOf("PING")],

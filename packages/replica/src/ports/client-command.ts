@@ -23,17 +23,25 @@ export class ClientCommand implements CommandTicket {
   readonly #submission: Submission;
   readonly #answer: (outcome: Outcome) => void;
   readonly #since: Millis;
+  /** The time at which the replica got the command, which may have waited before this submission. */
+  readonly #arrivedAt: Millis;
   /**
    * Whether a Byzantine member could copy this command into its own block, because the command is signed by its client and other
    * members have seen it.
    */
   #canBeCopied = false;
 
-  constructor(options: ClientCommandOptions, submission: Submission, answer: (outcome: Outcome) => void) {
+  constructor(
+    options: ClientCommandOptions,
+    submission: Submission,
+    answer: (outcome: Outcome) => void,
+    arrivedAt?: Millis,
+  ) {
     this.#submission = submission;
     this.#options = options;
     this.#answer = answer;
     this.#since = options.clock.monotonic();
+    this.#arrivedAt = arrivedAt ?? this.#since;
   }
 
   get mayRide(): boolean {
@@ -76,7 +84,7 @@ export class ClientCommand implements CommandTicket {
   finish(outcome: Outcome): void {
     const { clock, observer, resubmissions } = this.#options;
     if (outcome.kind !== "refused") resubmissions.ended(this.#submission);
-    observer.answered(outcome.kind, clock.monotonic() - this.#since);
+    observer.answered(outcome.kind, clock.monotonic() - this.#arrivedAt);
     this.#answer(outcome);
   }
 }

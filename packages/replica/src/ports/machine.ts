@@ -1,6 +1,6 @@
 // The replica's hooks for the engine's `MachineAdapter`: the file of the state, failed work, the log and metrics.
 import { channel } from "node:diagnostics_channel";
-import { type CommitIndex, type Level, LevelError } from "@quorate/core";
+import { type CommitIndex, type Level, LevelError, type Millis } from "@quorate/core";
 import type { CommandWriter, MachineHooks, ReplyTicket } from "@quorate/engine";
 import { DEFAULT_CONFIG, type Machine, piecesFrom, type Reply, StoreFailure } from "@quorate/machine";
 import type { Logger } from "@quorate/server";
@@ -36,8 +36,8 @@ export interface MachineOptions {
   readonly backlog: Backlog;
   /** Returns the queue of this replica's commands. */
   readonly queue: () => CommandWriter<CommandTicket>;
-  /** Called after each commit, and after a restore. */
-  readonly applied: (index: CommitIndex) => void;
+  /** Called after each commit, and after a restore. `tookMs` is the time that the machine worked on the commit. */
+  readonly applied: (index: CommitIndex, tookMs: Millis) => void;
   /** Makes the state durable immediately. */
   readonly flush: () => void;
 }
@@ -125,7 +125,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
     answered({ blocks, index }, tookMs) {
       const commands = blocks.reduce((count, block) => count + block.commands, 0);
       observer.committed({ blocks: blocks.length, commands, tookMs });
-      applied(index);
+      applied(index, tookMs);
     },
     failed(commit, error) {
       if (error instanceof LevelError) keepLevel(error.level);
@@ -166,7 +166,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       store.keepRestored();
       recorder?.restored(machine);
       logger.info({ index }, "restored the state of a peer's snapshot");
-      applied(index);
+      applied(index, 0);
     },
     restoreFailed(index, cause) {
       if (cause instanceof LevelError) keepLevel(cause.level);

@@ -63,7 +63,17 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
   );
   const postponed = counter(
     "postponed_commands_total",
-    "Times that the replica submitted a command again, because it or an earlier one did not fit into the commit budget.",
+    "Times that the replica submitted a command again, because it or an earlier one exceeded the commit budget or the member's rate limit.",
+  );
+  let heldCount = 0;
+  gauge(
+    "held_commands",
+    "Commands that wait for their turn to enter the log, because of the member's rate limit, large commands or a full queue.",
+    (set) => set(heldCount),
+  );
+  const overdue = total(
+    "overdue_commands_total",
+    "Commands that the replica has refused with `OVERLOADED`, because their turn did not come within half of their time-out.",
   );
   const rebuilds = counter("state_rebuilds_total", "Times that the replica has discarded a state that it cannot use.");
   let stalledMs = 0;
@@ -94,6 +104,13 @@ export function consensusMetrics({ counter, counterOf, gauge, histogram }: Instr
     counterExceeded: (name) => void exceeded[name]++,
     costRaised: () => raised.inc(),
     postponed: () => postponed.inc(),
+    held(count) {
+      heldCount = count;
+    },
+    refusedOverdue(count) {
+      overdue.count += count;
+      proposals.refused += count;
+    },
     stalled(forMs) {
       stalledMs = forMs;
     },

@@ -25,8 +25,12 @@ export interface ReplicaObserver {
    * unit pays the higher, counted number of steps.
    */
   costRaised(): void;
-  /** Called when a command of a local client was postponed, because it or an earlier command did not fit into the commit budget. */
+  /** Called when a command of a local client was postponed, because it or an earlier command exceeded the commit budget or the rate limit. */
   postponed(): void;
+  /** Called every second with the number of commands that wait for their turn to enter the log. */
+  held(count: number): void;
+  /** Called when commands are refused because their turn has not come in time. */
+  refusedOverdue(count: number): void;
   /** Called every second with the time for which commands have waited without any commit. */
   stalled(forMs: number): void;
   /** Called when the replica discards a state that cannot be used, and builds a new one. */
@@ -44,6 +48,8 @@ export const NO_OBSERVER: ReplicaObserver = {
   counterExceeded() {},
   costRaised() {},
   postponed() {},
+  held() {},
+  refusedOverdue() {},
   stalled() {},
   discardedState() {},
 };

@@ -21,7 +21,7 @@ export function refusalText(reason: RefusalReason, config: CommandLimit): string
     case "removed":
       return "NOQUORUM this replica was removed from the cluster; the command was not applied; ask another replica";
     case "overloaded":
-      return "OVERLOADED this replica's command queue is full; the command was not applied; send it again later";
+      return "OVERLOADED the command cannot start in time, because this replica's queue is full or its rate limit is used up; the command was not applied; send it again later, or ask another replica";
     case "too-large":
       return `ERR the command is larger than the maximum of ${config.commandBytesMax} bytes or ${WORDS_MAX} words; it was not applied; split it`;
     case "bad-command":

@@ -486,6 +486,8 @@ export class Pipeline implements HandlerPipeline {
         stamp: entry.stamp,
         notAfter: notAfter ?? this.#replica.now() + this.#options.deadlineMs + partsMs + GRACE_MS,
         origin: this,
+        connection: entry.options.connection ?? this.#options.client,
+        waitMsMax: (this.#options.deadlineMs + partsMs) / 2,
         request: entry,
         mayRide: true,
         pauseMsMax: notAfter === undefined ? PAUSE_MS_MAX : 0,

@@ -1,6 +1,14 @@
 // The server of a simulated replica: it repeats postponed commands and those that wait for a key, with the code of the real servers.
 
-import { type CommitIndex, decodeCommand, encodeCommand, invariant, isRejection, type Millis } from "@quorate/core";
+import {
+  type CommitIndex,
+  decodeCommand,
+  encodeCommand,
+  invariant,
+  isRejection,
+  type MemberNumber,
+  type Millis,
+} from "@quorate/core";
 import {
   byteString,
   bytesOf,
@@ -34,8 +42,8 @@ export interface ServerOptions {
   /** Returns whether the reply to a command may arrive after later commits, as on an observer. */
   repliesLate(): boolean;
   isWriting(): boolean;
-  /** Returns whether the replica would accept commands if its queue had room. */
-  isServing(): boolean;
+  /** Returns the member whose blocks carry the commands; undefined unless the replica would accept commands if its queue had room. */
+  author(): MemberNumber | undefined;
   /** Monotonic time. */
   now(): Millis;
   after(delay: Millis, run: () => void): void;
@@ -67,7 +75,11 @@ export class Server implements ObservedState {
 
   constructor(options: ServerOptions) {
     this.#options = options;
+    // The machine reports the load of a command only together with its time.
+    options.machine.observer.timer ??= { now: () => 0, timed: () => undefined };
     this.#resubmissions = new Resubmissions({
+      machine: options.machine,
+      author: options.author,
       send: (submission, answer) => this.#send(submission, answer),
       now: options.now,
       // Work takes no virtual time. So no command gets more time, and an expired command is not submitted again.
@@ -83,8 +95,8 @@ export class Server implements ObservedState {
   }
 
   /** Submits an encoded command that is not a blocking one. */
-  submit(bytes: Uint8Array, ticket: CommandTicket): void {
-    this.#submitted(this.#enqueue(bytes, ticket));
+  submit(bytes: Uint8Array, ticket: CommandTicket, connection?: string): void {
+    this.#submitted(this.#enqueue(bytes, ticket, connection));
   }
 
   /** Submits a command that an observer has forwarded. As in a real replica, all such commands keep their order. */
@@ -121,7 +133,7 @@ export class Server implements ObservedState {
   }
 
   #send(submission: Submission, answer: (outcome: Outcome) => void): void {
-    const { isServing, machine, now, submit } = this.#options;
+    const { author, machine, now, submit } = this.#options;
     const resubmissions = this.#resubmissions;
     const since = now();
     const { clientSignature, session } = submission;
@@ -129,13 +141,13 @@ export class Server implements ObservedState {
       get mayRide() {
         return resubmissions.mayRide(submission);
       },
-      reply(reply) {
+      reply(reply, _index, _block, work) {
         if (reply === POSTPONED) resubmissions.postponed(submission, answer, since);
-        else answer({ kind: "reply", reply, index: machine.index, block: undefined });
+        else answer({ kind: "reply", reply, index: machine.index, block: undefined, work });
       },
       fail(outcome) {
         if (outcome === "unknown") answer({ kind: "indeterminate", why: "the replica has lost track of the command" });
-        else answer({ kind: "refused", reason: isServing() ? "overloaded" : "no-quorum" });
+        else answer({ kind: "refused", reason: author() === undefined ? "no-quorum" : "overloaded" });
       },
     });
   }
@@ -192,6 +204,7 @@ export class Server implements ObservedState {
 
   /** Notifies the commit listeners. Call this after the state has changed and the commands of the commit have been answered. */
   committed(index: CommitIndex, commandCount: number): void {
+    this.#resubmissions.committed(0);
     for (const listener of [...this.#listeners]) listener(index, commandCount);
   }
 }

@@ -1,5 +1,5 @@
 // The simulator's hooks for the engine's `MachineAdapter`: they report commits to the checkers, and pause long commits.
-import type { CommandGroup, CommitIndex, Digest, Millis, Round } from "@quorate/core";
+import type { BlockRef, CommandGroup, CommitIndex, Digest, Millis, Round, TimedWork } from "@quorate/core";
 import {
   type CommittedBlock,
   commandsOf,
@@ -12,7 +12,8 @@ import {
 import type { Machine, Reply } from "@quorate/machine";
 
 export interface CommandTicket extends Ticket {
-  reply(reply: Reply): void;
+  /** A reply from another replica has no further arguments. */
+  reply(reply: Reply, index?: CommitIndex, block?: BlockRef, work?: TimedWork): void;
 }
 
 /** A commit with its results. */

@@ -152,6 +152,13 @@ it("a large deletion returns the number of its keys, and other writes continue m
   expect(await deletion).toMatchObject({ header: { revision: "32" }, deleted: "3000" });
 });
 
+it("the concurrent calls of a client share the turns of its connection", async () => {
+  const { client, replica } = await openServer();
+  await Promise.all(["a", "b", "c"].map((key) => client.put(key, "v")));
+  const connections = new Set(replica.submissions.slice(-3).map(({ connection }) => connection));
+  expect([connections.size, connections.has(undefined)]).toEqual([1, false]);
+});
+
 it("a large deletion answers before its events are written", async () => {
   const { client, run } = await openServer({ config: { backgroundStepsPerCommit: 50 } });
   await Promise.all(putsOf("k", 3000).map(run));

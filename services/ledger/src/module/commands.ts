@@ -59,7 +59,7 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
   send: {
     name: "ETH.SEND",
     arity: -2,
-    flags: ["write", "grows", "changes-no-keys"],
+    flags: ["write", "grows", "changes-no-keys", "copyable"],
     // Any member can set `maxmemory`, and no member may stop the ledger.
     ignoresMemoryLimit: () => true,
     keys: NO_KEYS,

@@ -21,6 +21,7 @@ export const replyBudget: Stage<Runner> = (work, context, next) => {
   work.replyBytesMax = bytesMax;
   const outcome = next(work);
   const bytes = replyBytes(outcome.reply, bytesMax);
+  context.loadMeter.replyBytes = bytes;
   // If no steps were used, no command has run: the reply is one that a session has kept.
   if (budget.stepsUsed === stepsUsed) rateLimits.spend(work.author, bytes / KEPT_BYTES_PER_STEP);
   // Only a kept reply can be too large here. The client can request it again.
