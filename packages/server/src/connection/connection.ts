@@ -76,7 +76,7 @@ export class Connection {
   /** The client's current sign-in. A server sets it directly if the client has authenticated in another way than by `signIn`. */
   signedIn: SignIn = NO_SIGN_IN;
   /**
-   * The client in whose turns the commands start and are answered, and whose memory includes the waiting replies. A server that
+   * The client in whose turns the commands start, enter the log and are answered, and whose memory includes the waiting replies. A server that
    * signs its clients in by itself sets it directly, while the connection has no command.
    */
   client: ClientAtGate | undefined;

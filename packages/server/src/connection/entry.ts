@@ -50,11 +50,6 @@ export interface RunOptions {
   readonly stale?: boolean;
   /** The sender of a read. If it has closed when the read's turn comes, the read is refused. Default: the connection. */
   readonly origin?: ReadOrigin;
-  /**
-   * The network connection in whose turns the command enters the log, if it has to wait. It must be the same for all unanswered
-   * commands of a `Connection`. Default: the `client` of the `Connection`, or else the `Connection` itself.
-   */
-  readonly connection?: object;
   /** Converts the state machine's reply before the client gets it, even if the command is part of a transaction. */
   readonly finish?: Finish;
   /** Whether later commands wait until this one has its reply. */

@@ -486,7 +486,7 @@ export class Pipeline implements HandlerPipeline {
         stamp: entry.stamp,
         notAfter: notAfter ?? this.#replica.now() + this.#options.deadlineMs + partsMs + GRACE_MS,
         origin: this,
-        connection: entry.options.connection ?? this.#options.client,
+        connection: this.#options.settings.client,
         waitMsMax: (this.#options.deadlineMs + partsMs) / 2,
         request: entry,
         mayRide: true,

@@ -226,7 +226,7 @@ export class Callers {
         reserve(replyBytes(given, Infinity));
         resolve(given);
       };
-      connection.run(words.map(bytesOfWord), answer, { stale, origin: new CallOrigin(call), connection: call.client });
+      connection.run(words.map(bytesOfWord), answer, { stale, origin: new CallOrigin(call) });
     });
     reserve(0);
     connection.client = undefined;

@@ -169,7 +169,7 @@ export class Caller {
         if (reply.kind === "error") reject(rpcErrorOf(reply));
         else resolve(reply);
       };
-      connection.run(words, answer, { connection: this.#gate, finish });
+      connection.run(words, answer, { finish });
     });
   }
 }
