@@ -112,6 +112,43 @@ it("a subscriber of a proxy counts once while any of its links has a hold, in an
   await fc.assert(property, { numRuns: scaled({ small: 10, all: 40, long: 2000 }) });
 });
 
+/** Returns a driver in which the doubted share `x` has 100 subscribers of a proxy, and a direct one of another channel. */
+function afterFailure(): { driver: Driver; switchSubscriber(at: number): void } {
+  const driver = new Driver();
+  const holdOf = (at: number, generation: number) => [
+    "channel",
+    "a",
+    "hold",
+    holderOf(String.fromCharCode(at), generation),
+  ];
+  const holds = Array.from({ length: 100 }, (_, at) => holdOf(at, 1));
+  report(driver, "x", 1, 0, "channel", "direct", 1, ...holds.flat());
+  driver.run("SUBSCRIBERS.DOUBT", "0", "x");
+  return { driver, switchSubscriber: (at) => void report(driver, "y", at + 1, at, ...holdOf(at, 2)) };
+}
+
+it("the subscribers of a proxy count during a switch that outlasts the doubt, and direct ones do not", () => {
+  const { driver, switchSubscriber } = afterFailure();
+  const counts = (): number[] => ["a", "direct"].map((name) => integer(driver, "PUBLISH", name, "m"));
+  for (let at = 0; at < 10; at++) {
+    switchSubscriber(at);
+    passSeconds(driver, 2);
+    expect(counts()).toEqual([100, at < 1 ? 1 : 0]);
+  }
+  expect(report(driver, "x", 2, 1)).toBe("null");
+  passSeconds(driver, 3);
+  expect([counts(), driver.machine.nextDeadline]).toEqual([[10, 0], undefined]);
+});
+
+it("a slow switch keeps the holds of a failed replica for at most a minute", () => {
+  const { driver, switchSubscriber } = afterFailure();
+  for (let at = 0; at < 62; at++) {
+    switchSubscriber(at);
+    passSeconds(driver, 1);
+  }
+  expect(integer(driver, "PUBLISH", "a", "m")).toBe(62);
+});
+
 it("a share refuses a late report, a report after a missing one, and any report after its end", () => {
   const driver = new Driver();
   const kinds = [report(driver, "x", 2, 1), report(driver, "x", 2, 0, "channel", "a", 1)];

@@ -8,6 +8,9 @@
 // A share ends if it is doubted, and gets no report for some seconds. A member doubts a share whose server does not answer it. The
 // server of an observer cannot be asked, so its share is always doubted. A doubt alone changes no number, so any member may raise
 // one. Without a doubt, no deadline is set, and the cluster stays idle.
+//
+// A switch of many subscribers can take longer than a doubt. So the holds of a share outlast its end for as long as switched
+// subscribers keep arriving, and for at most a minute. Its numbers of direct subscribers end on time.
 import type { MemberNumber } from "@quorate/core";
 import {
   type ByteString,
@@ -65,6 +68,8 @@ export interface Share {
   bytes: number;
   /** 0 without a doubt, and otherwise one more than the number of checks since the doubt. */
   misses: number;
+  /** The holds stay until `misses` exceeds this number, even if the share has ended. */
+  holdsUntil: number;
 }
 
 /**
@@ -83,6 +88,9 @@ const CHECK = "redis.subscribers-check";
 const CHECK_MS = 1000;
 /** A share ends at the fourth check after its doubt. */
 const MISSES_MAX = 4;
+/** The number of checks for which holds stay after the arrival of a switched subscriber, and at most after their doubt. */
+const SWITCH_MISSES = 3;
+const SWITCH_MISSES_MAX = 60;
 /** A check that is this late has waited for the end of an outage. No report could be applied meanwhile. */
 const OUTAGE_MS = 2000;
 const PAGE_SIZE = 64;
@@ -90,22 +98,25 @@ const SHARES = "";
 
 export const hasEnded = ({ misses }: Share): boolean => misses > MISSES_MAX;
 const isDoubted = ({ misses }: Share): boolean => misses > 0;
+const keepsHolds = ({ holdsUntil, misses }: Share): boolean => misses <= holdsUntil;
+const needsChecks = (share: Share): boolean => isDoubted(share) && (!hasEnded(share) || keepsHolds(share));
 const prefixOf = ({ replica, series }: Share): ByteString => `o${varint(replica)}${sized(series)}`;
 
 export function readShares(context: CommandContext): Share[] {
   const shares: Share[] = [];
   for (const from = new Unpacker(context.records(RECORDS).get(SHARES) ?? ""); !from.done;) {
-    context.meter.unpack(5);
+    context.meter.unpack(6);
     const replica = from.varint();
     const series = from.sized();
-    shares.push({ replica, series, number: from.varint(), bytes: from.varint(), misses: from.varint() });
+    const number = from.varint();
+    shares.push({ replica, series, number, bytes: from.varint(), misses: from.varint(), holdsUntil: from.varint() });
   }
   return shares;
 }
 
 function writeShares(records: HostRecords, shares: readonly Share[]): void {
-  const pack = ({ bytes, misses, number, replica, series }: Share): ByteString =>
-    varint(replica) + sized(series) + varint(number) + varint(bytes) + varint(misses);
+  const pack = ({ bytes, holdsUntil, misses, number, replica, series }: Share): ByteString =>
+    varint(replica) + sized(series) + varint(number) + varint(bytes) + varint(misses) + varint(holdsUntil);
   if (shares.length === 0) records.delete(SHARES);
   else records.put(SHARES, shares.map(pack).join(""));
 }
@@ -137,11 +148,12 @@ export function applyReport(context: CommandContext, report: Report): boolean {
     shares = shares.filter((each) => each.replica !== replica || each.bytes > 0);
     if (shares.filter((each) => each.replica === replica).length >= SHARES_PER_REPLICA_MAX)
       throw errors.subscriberShares();
-    shares.push((share = { replica, series, number: 0, bytes: 0, misses: 0 }));
+    shares.push((share = { replica, series, number: 0, bytes: 0, misses: 0, holdsUntil: 0 }));
   }
   if (share === undefined || hasEnded(share) || share.number < base || share.number >= report.number) return false;
   share.number = report.number;
   share.misses = report.isOfObserver ? 1 : 0;
+  share.holdsUntil = 0;
   const records = context.records(RECORDS);
   // No PUBLISH can name a longer channel.
   const fits = (kind: SubscriptionKind, name: ByteString): boolean =>
@@ -149,11 +161,17 @@ export function applyReport(context: CommandContext, report: Report): boolean {
   for (const count of report.counts) if (fits(count[0], count[1])) setCount(records, share, count);
   // A Byzantine member sees all holders in the log, and must not end the holds at other members.
   const trusting = context.membership.isByzantine ? [share] : shares;
+  let hasSwitch = false;
   for (const change of report.holds) {
     if (!fits(change.kind, change.name)) continue;
-    setHold(records, share, change, change.action === "hold");
+    const hasOtherHold = setHold(records, share, change, change.action === "hold");
+    hasSwitch ||= change.action === "hold" && hasOtherHold;
     if (change.action === "end") releaseEarlierHolds(records, trusting, change);
   }
+  // A proxy has one queue for all switches, so the subscribers of any share may wait behind this one.
+  if (hasSwitch)
+    for (const each of shares.filter(isDoubted))
+      each.holdsUntil = Math.min(each.misses + SWITCH_MISSES, SWITCH_MISSES_MAX);
   if (share.bytes > SHARE_BYTES_MAX) throw errors.subscriberShares();
   saveShares(context, shares);
   return true;
@@ -173,10 +191,11 @@ function setCount(records: HostRecords, share: Share, [kind, name, count]: Count
 const holdsPrefixOf = ({ holder, kind, name }: Hold): ByteString =>
   `h${varint(KINDS.indexOf(kind))}${sized(name)}${holder.slice(0, SUBSCRIBER_ID_BYTES)}`;
 
-function setHold(records: HostRecords, share: Share, hold: Hold, isHeld: boolean): void {
+/** Adds or removes a hold. Returns true if that is a change, and the subscription has another hold. */
+function setHold(records: HostRecords, share: Share, hold: Hold, isHeld: boolean): boolean {
   const { holder, kind, name } = hold;
   const key = prefixOf(share) + varint(KINDS.length + KINDS.indexOf(kind)) + holder + name;
-  if ((records.get(key) !== undefined) === isHeld) return;
+  if ((records.get(key) !== undefined) === isHeld) return false;
   const prefix = holdsPrefixOf(hold);
   const keys = [key, prefix + holder.slice(SUBSCRIBER_ID_BYTES) + prefixOf(share)];
   const more = isHeld ? 1 : -1;
@@ -185,6 +204,7 @@ function setHold(records: HostRecords, share: Share, hold: Hold, isHeld: boolean
   const hasOtherHold = records.range({ from: prefix, to: endOf(prefix), limit: 1 }).length > 0;
   if (!hasOtherHold) addToTotal(records, kind, name, more);
   if (isHeld) for (const each of keys) records.put(each, "");
+  return hasOtherHold;
 }
 
 /** Removes the holds that the subscriber's earlier links have in these shares. A late report cannot remove that of a newer link. */
@@ -198,15 +218,19 @@ function releaseEarlierHolds(records: HostRecords, shares: readonly Share[], hol
   }
 }
 
-/** Subtracts the numbers of an ended share from the totals, as far as the turn lasts. */
-function subtract(records: HostRecords, share: Share, turn: Turn): void {
+/** Subtracts the numbers of an ended share from the totals, as far as the turn lasts. Returns whether it needs another turn. */
+function subtract(records: HostRecords, share: Share, turn: Turn): boolean {
   for (const [key] of recordsAfter(records, prefixOf(share), PAGE_SIZE)) {
-    if (!turn.takeItem()) return;
+    // The holds follow all numbers.
+    const isHold = key.charCodeAt(0) >= KINDS.length;
+    if (isHold && keepsHolds(share)) return false;
+    if (!turn.takeItem()) return true;
     const kind = KINDS[key.charCodeAt(0) % KINDS.length]!;
     const rest = key.slice(1);
-    if (key.charCodeAt(0) < KINDS.length) setCount(records, share, [kind, rest, 0]);
+    if (!isHold) setCount(records, share, [kind, rest, 0]);
     else setHold(records, share, { kind, holder: rest.slice(0, HOLDER_BYTES), name: rest.slice(HOLDER_BYTES) }, false);
   }
+  return false;
 }
 
 export const sharesCheck: DeadlineKind = {
@@ -214,13 +238,15 @@ export const sharesCheck: DeadlineKind = {
   run(context, { at }) {
     const records = context.records(RECORDS);
     const shares = readShares(context);
-    const doubted = shares.filter((share) => isDoubted(share) && !hasEnded(share));
-    for (const share of doubted) share.misses = context.time - at >= OUTAGE_MS ? 1 : share.misses + 1;
+    const doubted = shares.filter(needsChecks);
+    for (const share of doubted)
+      if (context.time - at < OUTAGE_MS) share.misses++;
+      else if (!hasEnded(share)) share.misses = 1;
     writeShares(records, shares);
     if (doubted.some(hasEnded)) records.setDeadline(sharesEnd.name, "", context.time);
     // The usual lateness of the checks must not add up.
     const next = Math.max(at + CHECK_MS, context.time + CHECK_MS / 2);
-    if (doubted.some((share) => !hasEnded(share))) records.setDeadline(CHECK, "", next);
+    if (doubted.some(needsChecks)) records.setDeadline(CHECK, "", next);
     else records.delete(CHECK);
   },
   discard: (context) => context.records(RECORDS).delete(CHECK),
@@ -231,9 +257,10 @@ export const sharesEnd: DeadlineKind = {
   run(context, _, turn) {
     const records = context.records(RECORDS);
     const shares = readShares(context);
-    for (const share of shares.filter(hasEnded)) subtract(records, share, turn);
+    let hasMore = false;
+    for (const share of shares.filter(hasEnded)) if (subtract(records, share, turn)) hasMore = true;
     const left = shares.filter((share) => !hasEnded(share) || share.bytes > 0);
     writeShares(records, left);
-    return { hasMore: left.some(hasEnded) };
+    return { hasMore };
   },
 };
