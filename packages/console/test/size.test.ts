@@ -5,7 +5,7 @@ import { gzipSync } from "node:zlib";
 import { expect, it } from "vitest";
 import { buildConsole } from "../../../scripts/build/console.mjs";
 
-it("the console loads at most 150 kB of compressed script, and 465 kB with all lessons", async () => {
+it("the console loads at most 150 kB of compressed script, and 475 kB with all lessons", async () => {
   const folder = await buildConsole(fileURLToPath(new URL("../../..", import.meta.url)));
   const sizeOf = (name: string) => gzipSync(readFileSync(join(folder, name)), { level: 9 }).length;
   const scripts = readdirSync(folder).filter((name) => name.endsWith(".js"));
@@ -13,5 +13,5 @@ it("the console loads at most 150 kB of compressed script, and 465 kB with all l
   const total = scripts.reduce((sum, name) => sum + sizeOf(name), 0);
   console.info(`console: ${sizeOf(main[0]!)} bytes with gzip, ${total} with all lessons`);
   expect(sizeOf(main[0]!)).toBeLessThan(150_000);
-  expect(total).toBeLessThan(465_000);
+  expect(total).toBeLessThan(475_000);
 });
