@@ -67,8 +67,10 @@ async function grpcWatch({ etcd, portOf }: Setting): Promise<Socket> {
 
 const CASES: Readonly<Record<string, Case>> = {
   "replies of Redis": { open: redis("redis"), cause: "PING\r\n" },
+  "pipelined replies of Redis": { open: redis("redis"), cause: "PING\r\n".repeat(16) },
   "messages of Redis": { open: redis("redis", "SUBSCRIBE a\r\n"), cause: publish },
   "replies of the proxy": { open: redis("proxy"), cause: "PING\r\n" },
+  "pipelined replies of the proxy": { open: redis("proxy"), cause: "PING\r\n".repeat(16) },
   "messages of the proxy": { open: redis("proxy", "SUBSCRIBE a\r\n"), cause: publish },
   "replies in a tunnel": {
     open: webSocket("/v1/tunnels/redis", wsFrame(0x82, SIGN_IN)),

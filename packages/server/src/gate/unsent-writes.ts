@@ -1,5 +1,6 @@
 // Counts the writes that wait in a stream. `writableLength` has only their bytes, but a short write takes far more memory than that.
 import type { Writable } from "node:stream";
+import { copyOf } from "@quorate/machine";
 
 /** The measured memory of an unsent write, in addition to its bytes: its entry in the stream, its buffer or text, and its callback. */
 const WRITE_BYTES = 400;
@@ -30,7 +31,9 @@ export function watchUnsentWrites(stream: Writable, onChange: (moreBytes: number
     };
   stream.write = (chunk: unknown, encoding?: unknown, done?: Written) => {
     unsent++;
-    const hasRoom = write.call(stream, chunk, encoding as BufferEncoding, done);
+    // A text can be a tree with a node for each short reply, or a part of a longer text. Only a copy takes as much as its length.
+    const kept = typeof chunk === "string" && stream.writableLength > 0 ? copyOf(chunk) : chunk;
+    const hasRoom = write.call(stream, kept, encoding as BufferEncoding, done);
     report();
     return hasRoom;
   };
