@@ -289,6 +289,34 @@ describe.each(WAYS)("after %s,", (_, method) => {
   });
 });
 
+it("the reads of a user pause while their replies wait for turns", async () => {
+  const servers = await openAllServers();
+  const { memory } = servers.replica.connections.gate;
+  const admin = await openAdmin(servers);
+  await admin.run("SET", "large", "x".repeat(MIB));
+  const socket = await open(servers.portOf("redis"), SIGN_IN);
+  // Each reply then takes a whole turn, as if other users kept the gate busy.
+  const steps = useSlowSteps(2 * STEP_MS);
+  let answers = 0;
+  let mostBytes = 0;
+  const { shift } = EntryQueue.prototype;
+  const spy = vi.spyOn(EntryQueue.prototype, "shift").mockImplementation(function (this: EntryQueue) {
+    shift.call(this);
+    answers++;
+    mostBytes = Math.max(mostBytes, memory.bytes);
+  });
+  atEnd(() => spy.mockRestore());
+  const { hasTime } = GatedClient.prototype;
+  const busy = vi.spyOn(GatedClient.prototype, "hasTime").mockImplementation(function (this: GatedClient, bytes) {
+    return (bytes ?? 0) < MIB && hasTime.call(this, bytes);
+  });
+  atEnd(() => busy.mockRestore());
+  slowDown(steps, GatedClient.prototype, "nextTurn");
+  socket.write("GET large\r\n".repeat(100));
+  await waitUntil(() => answers >= 100, "all answers", Infinity);
+  expect(mostBytes).toBeLessThan(24 * MIB);
+});
+
 it("stale reads over HTTP take turns after a sign-in", async () => {
   const servers = await openAllServers();
   await (await openAdmin(servers)).run("SET", "large", VALUE);

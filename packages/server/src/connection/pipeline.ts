@@ -636,7 +636,14 @@ export class Pipeline implements HandlerPipeline {
     this.#countAnswered(entry);
     entry.onEnd?.();
     if (this.#state.kind !== "open" && this.#state.entry === entry) this.#state = OPEN;
-    if (entry !== this.queue.head && entry.replyBytes === 0) this.#hold(entry, reply);
+    if (entry !== this.queue.head && entry.replyBytes === 0) this.#holdAnswer(entry, reply);
+  }
+
+  /** Only replies that wait for the gate pause the reads of their user. Any other wait could depend on one of these reads. */
+  #holdAnswer(entry: Entry, reply: Reply): void {
+    this.#hold(entry, reply);
+    entry.pausesReads = entry.way === "barrier" && this.#turns.isWaiting && !this.isClosed;
+    if (entry.pausesReads) this.#shared.gate.waitingReplies.add(entry.user, entry.replyBytes);
   }
 
   /** Counts a reply as memory of the client until `#takeReply`. This may close the connection. */
@@ -654,6 +661,7 @@ export class Pipeline implements HandlerPipeline {
   #takeReply(entry: Entry): Reply {
     const reply = entry.reply!;
     entry.reply = NULL;
+    if (entry.pausesReads) this.#shared.gate.waitingReplies.add(entry.user, -entry.replyBytes);
     if (entry.replyBytes > 0) this.#options.settings.client?.hold(-entry.replyBytes);
     return reply;
   }
@@ -697,7 +705,7 @@ export class Pipeline implements HandlerPipeline {
     // The size of an admitted reply only counts against the time of later work.
     if (entry === this.#admitted) this.#options.settings.client?.hasTime(bytes);
     else if (!this.hasTime(bytes)) {
-      if (entry.replyBytes === 0) this.#hold(entry, reply);
+      if (entry.replyBytes === 0) this.#holdAnswer(entry, reply);
       return false;
     }
     return true;
