@@ -68,6 +68,8 @@ const GRACE_MS = 5000;
 const BLOCK_MS = 1000;
 /** The measured memory of the objects and callbacks with which a command waits in a replica, in addition to its words. */
 const PENDING_BYTES = 640;
+/** The replies from the log that one connection keeps for its turn at the gate. Beyond this size, it delivers them at once. */
+const WAITING_REPLY_BYTES_MAX = 1024 * 1024;
 /** The measured memory of a closed connection that a read of `readAside` keeps alive. */
 const ASIDE_BYTES = 4096;
 
@@ -149,8 +151,10 @@ export class Pipeline implements HandlerPipeline {
   #resting: NodeJS.Timeout | undefined;
   #restMs = REST_MS_MIN;
   #isTurning = false;
-  /** The command that has just got time from the gate. If its reply is ready at once, it needs no further turn. */
+  /** The last command that the running `#turn` may answer without a turn at the gate, for example because it has just had one. */
   #admitted: Entry | undefined;
+  /** The memory of the replies that wait. */
+  #heldReplyBytes = 0;
 
   constructor(options: PipelineOptions) {
     this.#options = options;
@@ -204,7 +208,7 @@ export class Pipeline implements HandlerPipeline {
       return;
     }
     this.queue.add(entry);
-    this.#admitted = entry;
+    if (entry === this.queue.head) this.#admitted = entry;
     this.#turn();
   }
 
@@ -579,6 +583,9 @@ export class Pipeline implements HandlerPipeline {
         const reply = finish === undefined ? outcome.reply : finish(outcome.reply);
         if (entry.onReply === undefined) this.#settle(entry, reply);
         else entry.onReply(reply);
+        // Unlike reads, commits cannot pause for a connection. Their replies would fill the account of a client that reads at once.
+        if (entry.way === "log" && this.#turns.isWaiting && this.#heldReplyBytes > WAITING_REPLY_BYTES_MAX)
+          this.#admitted = entry;
         break;
       }
       case "refused":
@@ -651,6 +658,7 @@ export class Pipeline implements HandlerPipeline {
     if (this.isClosed) return;
     const bytes = replyBytes(reply, Infinity);
     entry.replyBytes += bytes;
+    this.#heldReplyBytes += bytes;
     this.#options.settings.client?.hold(bytes);
   }
 
@@ -661,6 +669,7 @@ export class Pipeline implements HandlerPipeline {
   #takeReply(entry: Entry): Reply {
     const reply = entry.reply!;
     entry.reply = NULL;
+    this.#heldReplyBytes -= entry.replyBytes;
     if (entry.pausesReads) this.#shared.gate.waitingReplies.add(entry.user, -entry.replyBytes);
     if (entry.replyBytes > 0) this.#options.settings.client?.hold(-entry.replyBytes);
     return reply;
@@ -683,6 +692,7 @@ export class Pipeline implements HandlerPipeline {
     if (entry.order !== "kept" && !this.#checkOrder(entry)) return false;
     if (!this.#hasTimeToAnswer(entry, entry.reply)) return false;
     this.queue.shift();
+    if (entry === this.#admitted) this.#admitted = undefined;
     if (entry.index !== 0) this.lastIndex = entry.index;
     try {
       entry.answer(this.#takeReply(entry), entry.ending, entry.index, entry.work);
@@ -703,7 +713,7 @@ export class Pipeline implements HandlerPipeline {
   #hasTimeToAnswer(entry: Entry, reply: Reply): boolean {
     const bytes = entry.replyBytes || replyBytes(reply, Infinity);
     // The size of an admitted reply only counts against the time of later work.
-    if (entry === this.#admitted) this.#options.settings.client?.hasTime(bytes);
+    if (this.#admitted !== undefined) this.#options.settings.client?.hasTime(bytes);
     else if (!this.hasTime(bytes)) {
       if (entry.replyBytes === 0) this.#holdAnswer(entry, reply);
       return false;
