@@ -80,7 +80,7 @@ class Model {
     this.#pausedMs = pausedMs;
     this.resubmissions = new Resubmissions({
       send: (submission, answer) => this.#send(submission, answer),
-      machine: { commands: COMMANDS, isApplying: false, rateLimitLeft: () => this.#left },
+      machine: { commands: COMMANDS, isApplying: false, time: 0, rateLimitLeft: () => this.#left },
       author: () => 0,
       now: () => this.#now,
       pausedMs: () => pausedMs,

@@ -1,3 +1,4 @@
+import type { Millis, TimedWork } from "@quorate/core";
 import { byteString, bytesOf, EXPIRED, NULL, POSTPONED } from "@quorate/machine";
 import { scaled } from "@quorate/test-kit";
 import { Driver, encoded } from "@quorate/test-kit/driver";
@@ -11,7 +12,7 @@ const SCRIPT = "for i = 1, tonumber(ARGV[2]) do end return redis.call('RPUSH', K
 
 /** Creates a fake replica that accepts up to `room` uncommitted commands, and commits them when the test calls `commit`. */
 function replicaWith(room: number, batchSize = 100) {
-  const driver = new Driver({ config: { stepsPerCommit: 2000 } });
+  const driver = new Driver({ time: 1, config: { stepsPerCommit: 2000 } });
   const log: { submission: Submission; answer(outcome: Outcome): void }[] = [];
   const clock = { now: 0 };
   driver.machine.observer.timer = { now: () => 0, timed: () => undefined };
@@ -277,4 +278,38 @@ it("a postponed command whose client has gone is submitted again only if it writ
   );
   expect((await Promise.all(outcomes)).map(({ kind }) => kind)).toEqual(["refused", "reply", "reply"]);
   expect(sent.slice(1)).toEqual(["awaitedRead", "abandonedWrite"]);
+});
+
+it.for<[string, Millis, number]>([
+  ["have expired leave in one commit", 0, 0],
+  ["expire in the log end their turn", 1, 48],
+])("at a rate limit, commands with a high estimate that %s", ([, notAfter, waitingCount]) => {
+  const log: { submission: Submission; answer(outcome: Outcome): void }[] = [];
+  const resubmissions = new Resubmissions({
+    machine: { commands: new Driver().machine.commands, isApplying: false, time: 1, rateLimitLeft: () => 1 },
+    author: () => 0,
+    send: (submission, answer) => log.push({ submission, answer }),
+    now: () => 0,
+    pausedMs: () => 0,
+    after: () => undefined,
+    batchSize: 100,
+    bytesMax: BYTES_MAX,
+  });
+  const work = { load: 2 } as TimedWork;
+  const ran: Outcome = { kind: "reply", reply: NULL, index: 1, block: undefined, work };
+  const heavy = { words: [bytesOf("EVAL")], user: "heavy", origin: {} };
+  resubmissions.submit({ ...heavy, notAfter: 1 }, () => undefined);
+  log.pop()!.answer(ran);
+  resubmissions.submit({ ...heavy, notAfter: 1 }, () => undefined);
+  for (let left = 50; left > 0; left--) resubmissions.submit({ ...heavy, notAfter }, () => undefined);
+  resubmissions.submit({ words: [bytesOf("SET")], user: "light", origin: {}, notAfter: 1 }, () => undefined);
+  log.pop()!.answer(ran);
+  resubmissions.committed(0);
+  if (notAfter > 0) {
+    const { answer, submission } = log.pop()!;
+    resubmissions.expired(submission, answer, 0, { ...ran, reply: EXPIRED, work: undefined });
+    resubmissions.committed(0);
+  }
+  expect(log.map(({ submission }) => submission.user)).toContain("light");
+  expect(resubmissions.waitingCount).toBe(waitingCount);
 });

@@ -36,6 +36,7 @@ type Answer = (outcome: Outcome) => void;
 interface LimitedMachine {
   readonly commands: CommandTable;
   readonly isApplying: boolean;
+  readonly time: Millis;
   rateLimitLeft(member: MemberNumber, afterMs: Millis): number;
 }
 
@@ -206,7 +207,8 @@ export class Resubmissions {
    * `outcome`.
    */
   expired(submission: Submission, answer: Answer, since: Millis, outcome: Outcome): void {
-    const arrivedAt = this.#settle(submission, 0)?.arrivedAt ?? since;
+    // The command pays for the room that it has taken. Otherwise a series of expiring commands would never end its turn.
+    const arrivedAt = this.#settle(submission, undefined)?.arrivedAt ?? since;
     const waiting = { submission, answer, since, arrivedAt, isRefusable: false };
     if (this.#extended(waiting).notAfter === submission.notAfter) {
       answer(outcome);
@@ -415,7 +417,10 @@ export class Resubmissions {
   }
 
   #estimate(submission: Submission, name = this.#nameOf(submission)): number {
-    return this.#estimates.of(name, connectionOf(submission));
+    const { notAfter, pauseMsMax = 0, request } = submission;
+    // A command that is certain to expire needs no room, so a backlog of them leaves in one commit.
+    const lastAt = request?.reply === undefined ? notAfter + pauseMsMax : notAfter;
+    return lastAt < this.#options.machine.time ? LOAD_MIN : this.#estimates.of(name, connectionOf(submission));
   }
 
   /** Whether a member that has seen the command can submit it too. */
