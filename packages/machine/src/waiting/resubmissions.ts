@@ -167,6 +167,11 @@ export class Resubmissions {
     return mayRide === true && !this.isWaiting;
   }
 
+  /** Whether a member that has seen the command can submit it too. */
+  isSigned(submission: Submission): boolean {
+    return submission.clientSignature !== undefined || this.#commandOf(submission)?.flags.includes("copyable") === true;
+  }
+
   submit(submission: Submission, answer: Answer): void {
     const isIdle = this.#state === "idle";
     if (isIdle && this.#trySendAtOnce(submission, answer)) return;
@@ -197,7 +202,7 @@ export class Resubmissions {
     this.#hasPostponed = true;
     const arrivedAt = this.#settle(submission, 0)?.arrivedAt ?? since;
     // Without a rate limit, the command waits only for large commands, which time-outs do not count.
-    const isRefusable = this.#isLimited && !this.#isSigned(submission);
+    const isRefusable = this.#isLimited && !this.isSigned(submission);
     this.#collect({ submission, answer, since, arrivedAt, isRefusable });
   }
 
@@ -421,11 +426,6 @@ export class Resubmissions {
     // A command that is certain to expire needs no room, so a backlog of them leaves in one commit.
     const lastAt = request?.reply === undefined ? notAfter + pauseMsMax : notAfter;
     return lastAt < this.#options.machine.time ? LOAD_MIN : this.#estimates.of(name, connectionOf(submission));
-  }
-
-  /** Whether a member that has seen the command can submit it too. */
-  #isSigned(submission: Submission): boolean {
-    return submission.clientSignature !== undefined || this.#commandOf(submission)?.flags.includes("copyable") === true;
   }
 
   #extended({ since, submission }: Waiting): Submission {

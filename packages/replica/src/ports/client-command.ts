@@ -49,7 +49,7 @@ export class ClientCommand implements CommandTicket {
   }
 
   proposed(): void {
-    this.#canBeCopied = this.#submission.clientSignature !== undefined;
+    this.#canBeCopied = this.#options.resubmissions.isSigned(this.#submission);
   }
 
   reply(reply: Reply, index: CommitIndex, block: BlockRef, work?: TimedWork): void {
@@ -62,7 +62,8 @@ export class ClientCommand implements CommandTicket {
     const outcome: Outcome = { kind: "reply", reply, index, block, work };
     if (reply !== EXPIRED) this.finish(outcome);
     else {
-      const answer = (last: Outcome): void => (last === outcome ? this.finish(last) : this.#answer(last));
+      const answer = (last: Outcome): void =>
+        last === outcome ? this.finish(last) : this.#answer(this.#certain(last));
       resubmissions.expired(this.#submission, answer, this.#since, outcome);
     }
   }
