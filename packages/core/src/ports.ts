@@ -115,6 +115,8 @@ export interface TimedWork {
    * limits can save for a burst. It exceeds 1 for a very large command.
    */
   readonly load?: number | undefined;
+  /** For a command from a block: the seconds in which its member's rate limit for bytes regains what the command has used. */
+  readonly byteSeconds?: number | undefined;
 }
 
 export interface AppliedCommit<Reply> {

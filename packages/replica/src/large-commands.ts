@@ -76,14 +76,14 @@ class LargeCommand {
   constructor(
     options: LargeCommandOptions,
     bytes: Uint8Array,
-    { clientSignature, connection, notAfter, origin, pauseMsMax = 0, request, waitMsMax }: Submission,
+    { clientSignature, connection, notAfter, origin, pauseMsMax = 0, request, user, waitMsMax }: Submission,
     answer: Answer,
   ) {
     this.#options = options;
     this.#bytes = bytes;
     this.#partBytes = partBytesOf(options);
     this.#count = Math.ceil(bytes.length / this.#partBytes);
-    this.#fields = { user: "", notAfter, origin, connection, pauseMsMax, request, waitMsMax };
+    this.#fields = { user: "", turnUser: user, notAfter, origin, connection, pauseMsMax, request, waitMsMax };
     this.#answer = answer;
     this.#isSigned = clientSignature !== undefined;
   }

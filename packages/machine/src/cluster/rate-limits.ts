@@ -124,6 +124,7 @@ export class RateLimits {
   readonly #overtakes = new Map<MemberNumber, number>();
   #stepsLoad = 0;
   #bytesLoad = 0;
+  #byteSeconds = 0;
 
   constructor(parts: RateLimitParts) {
     this.#parts = parts;
@@ -197,6 +198,13 @@ export class RateLimits {
     return load;
   }
 
+  /** Returns the bytes that were charged since the last call, in seconds of the member's rate. */
+  takeByteSeconds(): number {
+    const seconds = this.#byteSeconds;
+    this.#byteSeconds = 0;
+    return seconds;
+  }
+
   #bytesReadyAt(payer: MemberNumber): Millis {
     return this.#bytes.readyAt(payer, this.#bytesSavedMs(payer));
   }
@@ -226,7 +234,9 @@ export class RateLimits {
     if (this.#bytesReadyAt(payer) > this.#parts.meta.time) return;
     const perSecond = this.#rates.get(payer)!.bytes;
     this.#bytes.add(payer, COMMAND_BYTES + bytes, perSecond);
-    this.#bytesLoad += (1000 * (COMMAND_BYTES + bytes)) / perSecond / this.#bytesSavedMs(payer);
+    const seconds = (COMMAND_BYTES + bytes) / perSecond;
+    this.#byteSeconds += seconds;
+    this.#bytesLoad += (1000 * seconds) / this.#bytesSavedMs(payer);
   }
 
   /**

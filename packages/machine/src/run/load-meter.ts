@@ -23,6 +23,7 @@ export class LoadMeter {
     this.#writtenBytes = budget.usedBytes;
     this.#readBytes = budget.usedReadBytes;
     rateLimits.takeLoad();
+    rateLimits.takeByteSeconds();
   }
 
   end({ budget, config, rateLimits }: LoadParts): number {

@@ -105,3 +105,13 @@ it("each command leaves once and in the order of its connection, even if the con
     RUNS,
   );
 });
+
+it("the parts of a large command use the turns of its user, and leave no debt to the commands without a user", () => {
+  const queue = new FairQueue<Command>();
+  const { submission } = commandOf("", {}, 1);
+  queue.add({ submission: { ...submission, turnUser: "a" }, load: 1 });
+  runBatch(queue, 1, 1, 1);
+  const report = commandOf("", {}, TURN_LOAD);
+  for (const command of [commandOf("a", {}, 1), report]) queue.add(command);
+  expect(runBatch(queue, 1, 1, 1)[0]).toBe(report);
+});

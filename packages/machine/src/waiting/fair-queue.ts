@@ -8,7 +8,7 @@
 //   commands arrive later.
 import type { Submission } from "./submission.ts";
 
-/** The load of one turn (see `TimedWork.load`). At a member's rate limit for steps, a turn lasts 16 ms. */
+/** The load of one turn (see `TimedWork.load`). At a member's rate limit, a turn lasts 16 ms. */
 export const TURN_LOAD: number = 1 / 64;
 
 export interface Queued {
@@ -255,7 +255,8 @@ export class FairQueue<Item extends Queued> {
     if (lane === this.#own) return;
     if (waiting > 0) before!.waiting--;
     if (lane.first === undefined) return;
-    const user = this.#userOf(lane.first.submission.user);
+    const { submission } = lane.first;
+    const user = this.#userOf(submission.turnUser ?? submission.user);
     user.waiting++;
     user.lanes.add(lane);
     if (user === before) return;

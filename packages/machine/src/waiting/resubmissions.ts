@@ -20,7 +20,7 @@
 // command of its origin has gone through, the expired command is answered with its error instead.
 //
 // Real replicas and the simulator run this same code.
-import type { MemberNumber, Millis } from "@quorate/core";
+import type { MemberNumber, Millis, TimedWork } from "@quorate/core";
 import { RESUME } from "../accounts/postponed.ts";
 import { byteString, bytesOf } from "../base/byte-string.ts";
 import { databaseOf } from "../base/database-names.ts";
@@ -452,7 +452,7 @@ export class Resubmissions {
     let isSending = true;
     let isOverloaded = false;
     const receive: Answer = (outcome) => {
-      if (outcome.kind === "reply") this.#measure(submission, outcome.work?.load);
+      if (outcome.kind === "reply") this.#measure(submission, outcome.work);
       else this.#settle(submission, 0);
       if (isSending && outcome.kind === "refused" && outcome.reason === "overloaded") isOverloaded = true;
       else answer(outcome);
@@ -463,9 +463,10 @@ export class Resubmissions {
   }
 
   /** Records the load of a command that has run. A reply from another replica has no load. */
-  #measure(submission: Submission, measured: number | undefined): void {
-    const load = measured === undefined ? undefined : Math.max(LOAD_MIN, measured);
-    const inFlight = this.#settle(submission, load);
+  #measure(submission: Submission, work: TimedWork | undefined): void {
+    const load = work?.load === undefined ? undefined : Math.max(LOAD_MIN, work.load);
+    // A burst of bytes is the rate limit of many seconds. If turns were parts of it, a round of them could outlast a time-out.
+    const inFlight = this.#settle(submission, load && Math.max(load, work?.byteSeconds ?? 0));
     // A large command counts even if it has not waited, because the next one is likely to be postponed.
     if (load !== undefined && (inFlight !== undefined || load > TURN_LOAD))
       this.#estimates.record(inFlight?.name ?? this.#nameOf(submission), connectionOf(submission), load);

@@ -36,6 +36,8 @@ export interface Submission {
   /** Whether this is the whole command of a client, which may therefore leave in a rider (docs/safety.md). Default: false. */
   readonly mayRide?: boolean;
   readonly user: string;
+  /** The user in whose turns the command enters the log. Default: `user`. */
+  readonly turnUser?: string;
   readonly session?: Numbering;
   readonly clientSignature?: Uint8Array;
   /**
