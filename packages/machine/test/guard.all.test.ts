@@ -126,8 +126,9 @@ describe("a Byzantine member", () => {
     const driver = new Members();
     driver.by(R1, "ann", "SET a 1");
     const before = records(driver);
-    // These two change records of the member itself. Tests below cover them.
-    const own = examplesOf(driver).filter(([name]) => name !== "PART" && name !== "SUBSCRIBERS.REPORT");
+    // With these commands, a member reports on its own work. Tests below cover them.
+    const reports = ["BACKUP.DUE", "PART", "SUBSCRIBERS.REPORT"];
+    const own = examplesOf(driver).filter(([name]) => !reports.includes(name!));
     for (const user of ["", "admin", "app", "ann", "ghost"]) {
       driver.time += 10_000;
       const replies = driver.log(EVIL, ...own.map((words) => encoded(words, { user })));
@@ -135,6 +136,18 @@ describe("a Byzantine member", () => {
     }
     expect(records(driver)).toEqual(before);
     expect(driver.machine.stats.refusedCommands?.get("r4")).toBeGreaterThan(4 * own.length);
+  });
+
+  it("changes only the record behind the warning on missing backups with its report of a backup", () => {
+    const driver = new Members();
+    driver.by(R1, "ann", "SET a 1");
+    const others = (): unknown => records(driver).filter(([key]) => !key.includes("settings"));
+    const before = others();
+    expect(driver.log(EVIL, encoded(["BACKUP.DUE", "1"]))).toBe("OK");
+    expect(others()).toEqual(before);
+    expect(records(driver).filter(([key]) => /^u.*settings/s.test(key))).toEqual([
+      [expect.stringMatching(/backups$/), expect.anything()],
+    ]);
   });
 
   it("cannot lower the numbers of subscribers of a member that answers its doubts", () => {
