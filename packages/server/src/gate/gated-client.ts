@@ -109,7 +109,9 @@ export class GatedClient implements MemoryUser, WaitingInput {
 
   /** The memory in the account. Unsent output counts even if the server reports nothing, and no server reports its overhead. */
   get bytes(): number {
-    return this.#waiting.bytes + Math.max(this.#heldBytes, this.#socket.writableLength) + this.#overheadBytes;
+    // The gate learns only of the end of counted writes.
+    const unsentBytes = this.#overheadBytes > 0 ? this.#socket.writableLength : 0;
+    return this.#waiting.bytes + Math.max(this.#heldBytes, unsentBytes) + this.#overheadBytes;
   }
 
   /** Estimates the memory that a parser keeps outside of the account. The first `freeBytes` of the input do not count. */

@@ -9,7 +9,7 @@ type Written = (error?: Error | null) => void;
 
 /**
  * Calls `onChange` whenever a write begins to wait in the stream, and whenever waiting writes have been sent. The argument is the
- * change of their overhead in bytes. A write that the system takes at once causes no call.
+ * change of their overhead in bytes. A single short write causes no call, because TLS reports each write as sent only later.
  */
 export function watchUnsentWrites(stream: Writable, onChange: (moreBytes: number) => void): void {
   const { _write, _writev, write } = stream;
@@ -18,8 +18,9 @@ export function watchUnsentWrites(stream: Writable, onChange: (moreBytes: number
   const report = (): void => {
     // The stream drops an invalid write, and the last chunk of `end` does not pass `write`.
     if (stream.writableLength === 0 || unsent < 0) unsent = 0;
-    const more = unsent - reported;
-    reported = unsent;
+    const counted = unsent > 1 || stream.writableNeedDrain ? unsent : 0;
+    const more = counted - reported;
+    reported = counted;
     if (more !== 0) onChange(WRITE_BYTES * more);
   };
   const counting =
