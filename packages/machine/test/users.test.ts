@@ -137,7 +137,7 @@ describe("categories", () => {
 
   it("include every command, and `admin` exactly the administrative ones", () => {
     const administrative =
-      /^(USER|TENANT)\.|^SESSION\.(LIST|END)$|^SETTING\.SET$|^PANEL\.(GRANT|REVOKE)$|^EVICTION\.TOUCH$|^(MEMBER|LEVEL|AUDIT|WORK|SUBSCRIBERS)\.|^PART$|^RESUME$|^SYNC\.(OPEN|READ)$/;
+      /^(USER|TENANT)\.|^SESSION\.(LIST|END)$|^SETTING\.SET$|^PANEL\.(GRANT|REVOKE)$|^EVICTION\.TOUCH$|^(MEMBER|LEVEL|AUDIT|WORK|SUBSCRIBERS)\.|^BACKUP\.DUE$|^PART$|^RESUME$|^SYNC\.(OPEN|READ)$/;
     for (const command of table.values()) {
       const categories = command.categories;
       expect(categories.length, command.name).toBeGreaterThan(0);
