@@ -314,52 +314,62 @@ it.for<[string, Millis, number]>([
   expect(resubmissions.waitingCount).toBe(waitingCount);
 });
 
-it("at the rate limit for bytes, a pipeline delays another client only for a short turn, however large a burst may be", () => {
-  const driver = new Driver({ cluster: clusterOf(4, 1), config: { bytesPerSecond: 1024 * 1024 } });
-  const { machine } = driver;
-  const log: { submission: Submission; answer(outcome: Outcome): void }[] = [];
-  machine.observer.timer = { now: () => 0, timed: () => undefined };
-  const resubmissions = new Resubmissions({
-    machine,
-    author: () => 0,
-    send: (submission, answer) => log.push({ submission, answer }),
-    now: () => 0,
-    pausedMs: () => 0,
-    after: () => undefined,
-    batchSize: 100,
-    bytesMax: 10 * BYTES_MAX,
-  });
-  const commit = (): void => {
-    const block = log.splice(0);
-    const time = (driver.time += 20);
-    const payload = block.map(({ submission }) => encoded(submission.words.map(byteString)));
-    const { replies, work } = machine.apply({ index: machine.index + 1, time, chainDigest: "" }, [
-      { author: 0, timestamp: time, payload },
-    ]);
-    for (const [at, { answer, submission }] of block.entries()) {
-      const reply = replies[0]![at]!;
-      if (reply === POSTPONED) resubmissions.postponed(submission, answer, 0);
-      else answer({ kind: "reply", reply, index: machine.index, block: undefined, work: work[0]![at] });
-    }
-    resubmissions.committed(0);
-  };
-  const submit = (origin: object, words: readonly string[], answer = (): void => undefined): void =>
-    resubmissions.submit({ words: words.map(bytesOf), user: "", notAfter: Number.MAX_SAFE_INTEGER, origin }, answer);
-  const pipeline = {};
-  for (let at = 0; !resubmissions.isWaiting; at++) {
-    submit(pipeline, ["SETRANGE", `k${at}`, "200000", "x"]);
-    commit();
-  }
-  for (let left = 2000; left > 0; left--) submit(pipeline, ["SET", "k", "x".repeat(1000)]);
-  for (let left = 150; left > 0; left--) commit();
-  let answered = 0;
-  const repeat = (): void =>
-    submit({}, ["SET", "a", "1"], () => {
-      answered++;
-      repeat();
+it.for<[string, Millis]>([
+  ["valid", Number.MAX_SAFE_INTEGER],
+  ["expired", 0],
+])(
+  "at the rate limit for bytes, a pipeline of %s commands delays another client only for a short turn",
+  ([, lastAt]) => {
+    const driver = new Driver({ cluster: clusterOf(4, 1), config: { bytesPerSecond: 1024 * 1024 } });
+    const { machine } = driver;
+    const log: { submission: Submission; answer(outcome: Outcome): void }[] = [];
+    machine.observer.timer = { now: () => 0, timed: () => undefined };
+    const resubmissions = new Resubmissions({
+      machine,
+      author: () => 0,
+      send: (submission, answer) => log.push({ submission, answer }),
+      now: () => 0,
+      pausedMs: () => 0,
+      after: () => undefined,
+      batchSize: 100,
+      bytesMax: 10 * BYTES_MAX,
     });
-  repeat();
-  for (let left = 50; left > 0; left--) commit();
-  expect(answered).toBeGreaterThanOrEqual(10);
-  expect(resubmissions.waitingCount).toBeGreaterThan(1000);
-});
+    const commit = (): void => {
+      const block = log.splice(0);
+      const time = (driver.time += 20);
+      const payload = block.map(({ submission: { notAfter, words } }) => encoded(words.map(byteString), { notAfter }));
+      const { replies, work } = machine.apply({ index: machine.index + 1, time, chainDigest: "" }, [
+        { author: 0, timestamp: time, payload },
+      ]);
+      for (const [at, { answer, submission }] of block.entries()) {
+        const reply = replies[0]![at]!;
+        const outcome: Outcome = { kind: "reply", reply, index: machine.index, block: undefined, work: work[0]![at] };
+        if (reply === POSTPONED) resubmissions.postponed(submission, answer, 0);
+        else if (reply === EXPIRED) resubmissions.expired(submission, answer, 0, outcome);
+        else answer(outcome);
+      }
+      resubmissions.committed(0);
+    };
+    const submit = (origin: object, words: readonly string[], answer = (): void => undefined): void =>
+      resubmissions.submit({ words: words.map(bytesOf), user: "", notAfter: Number.MAX_SAFE_INTEGER, origin }, answer);
+    const pipeline = {};
+    for (let at = 0; !resubmissions.isWaiting; at++) {
+      submit(pipeline, ["SETRANGE", `k${at}`, "200000", "x"]);
+      commit();
+    }
+    const words = ["SET", "k", "x".repeat(1000)].map(bytesOf);
+    for (let left = 2000; left > 0; left--)
+      resubmissions.submit({ words, user: "", notAfter: lastAt, origin: pipeline }, () => undefined);
+    for (let left = 150; left > 0; left--) commit();
+    let answered = 0;
+    const repeat = (): void =>
+      submit({}, ["SET", "a", "1"], () => {
+        answered++;
+        repeat();
+      });
+    repeat();
+    for (let left = 50; left > 0; left--) commit();
+    expect(answered).toBeGreaterThanOrEqual(10);
+    expect(resubmissions.waitingCount).toBeGreaterThan(1000);
+  },
+);

@@ -95,6 +95,8 @@ const WAIT_MS_MAX = 5000;
 const RESERVE_MS = 50;
 /** Each command counts as at least this load, so that each turn ends. */
 const LOAD_MIN = 1 / 65_536;
+/** The bytes that a rate limit saves for a burst by default. */
+const BURST_BYTES = 48 * 1024 * 1024;
 /** No command has a longer name. A forwarded command can have any first word. */
 const NAME_BYTES_MAX = 256;
 /** The memory of a waiting command, not counting its words. */
@@ -213,7 +215,10 @@ export class Resubmissions {
    */
   expired(submission: Submission, answer: Answer, since: Millis, outcome: Outcome): void {
     // The command pays for the room that it has taken. Otherwise a series of expiring commands would never end its turn.
-    const arrivedAt = this.#settle(submission, undefined)?.arrivedAt ?? since;
+    // It also pays for its bytes, which the rate limit has charged.
+    const byteSeconds = outcome.kind === "reply" ? (outcome.work?.byteSeconds ?? 0) : 0;
+    const load = Math.max(this.#inFlight.get(submission)?.load ?? 0, byteSeconds);
+    const arrivedAt = this.#settle(submission, load)?.arrivedAt ?? since;
     const waiting = { submission, answer, since, arrivedAt, isRefusable: false };
     if (this.#extended(waiting).notAfter === submission.notAfter) {
       answer(outcome);
@@ -423,9 +428,10 @@ export class Resubmissions {
 
   #estimate(submission: Submission, name = this.#nameOf(submission)): number {
     const { notAfter, pauseMsMax = 0, request } = submission;
-    // A command that is certain to expire needs no room, so a backlog of them leaves in one commit.
+    // A command that is certain to expire needs room only for its bytes, so a backlog of short ones leaves in one commit.
     const lastAt = request?.reply === undefined ? notAfter + pauseMsMax : notAfter;
-    return lastAt < this.#options.machine.time ? LOAD_MIN : this.#estimates.of(name, connectionOf(submission));
+    if (lastAt < this.#options.machine.time) return Math.max(LOAD_MIN, bytesHeldBy(submission) / BURST_BYTES);
+    return this.#estimates.of(name, connectionOf(submission));
   }
 
   #extended({ since, submission }: Waiting): Submission {
