@@ -289,33 +289,32 @@ describe.each(WAYS)("after %s,", (_, method) => {
   });
 });
 
-it("the reads of a user pause while their replies wait for turns", async () => {
-  const servers = await openAllServers();
-  const { memory } = servers.replica.connections.gate;
-  const admin = await openAdmin(servers);
-  await admin.run("SET", "large", "x".repeat(MIB));
-  const socket = await open(servers.portOf("redis"), SIGN_IN);
-  // Each reply then takes a whole turn, as if other users kept the gate busy.
-  const steps = useSlowSteps(2 * STEP_MS);
-  let answers = 0;
-  let mostBytes = 0;
-  const { shift } = EntryQueue.prototype;
-  const spy = vi.spyOn(EntryQueue.prototype, "shift").mockImplementation(function (this: EntryQueue) {
-    shift.call(this);
-    answers++;
-    mostBytes = Math.max(mostBytes, memory.bytes);
-  });
-  atEnd(() => spy.mockRestore());
-  const { hasTime } = GatedClient.prototype;
-  const busy = vi.spyOn(GatedClient.prototype, "hasTime").mockImplementation(function (this: GatedClient, bytes) {
-    return (bytes ?? 0) < MIB && hasTime.call(this, bytes);
-  });
-  atEnd(() => busy.mockRestore());
-  slowDown(steps, GatedClient.prototype, "nextTurn");
-  socket.write("GET large\r\n".repeat(100));
-  await waitUntil(() => answers >= 100, "all answers", Infinity);
-  expect(mostBytes).toBeLessThan(24 * MIB);
-});
+it.each(["GET large", "GETEX large PERSIST"])(
+  "replies to %s that wait for turns do not fill the account",
+  async (command) => {
+    const servers = await openAllServers();
+    const { gate } = servers.replica.connections;
+    gate.limitMemory(256 * MIB);
+    await (await openAdmin(servers)).run("SET", "large", "x".repeat(MIB / 2));
+    const sockets = await Promise.all(Array.from({ length: 100 }, () => open(servers.portOf("redis"), SIGN_IN)));
+    const large = new Set<GatedClient>();
+    // No large reply gets a turn, as if other users kept the gate busy.
+    const { hasTime } = GatedClient.prototype;
+    const busy = vi.spyOn(GatedClient.prototype, "hasTime").mockImplementation(function (this: GatedClient, bytes) {
+      if ((bytes ?? 0) < MIB / 2) return hasTime.call(this, bytes);
+      large.add(this);
+      return false;
+    });
+    const { nextTurn } = GatedClient.prototype;
+    const stalled = vi.spyOn(GatedClient.prototype, "nextTurn").mockImplementation(function (this: GatedClient) {
+      return large.has(this) ? new Promise(() => {}) : nextTurn.call(this);
+    });
+    for (const spy of [busy, stalled]) atEnd(() => spy.mockRestore());
+    for (const socket of sockets) socket.write(`${command}\r\n`);
+    await waitUntil(() => large.size === sockets.length, "all replies", Infinity);
+    await waitUntil(() => gate.memory.bytes < 34 * MIB, "the delivery of the excess");
+  },
+);
 
 it("stale reads over HTTP take turns after a sign-in", async () => {
   const servers = await openAllServers();

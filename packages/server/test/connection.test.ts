@@ -88,21 +88,25 @@ describe("Connection", () => {
     expect(manual.open.map(({ way, name }) => `${way} ${name}`)).toEqual(["log SET c 3", "log GET c"]);
   });
 
-  it("keeps at most 1 MiB of replies from the log for a turn at the gate", () => {
+  it("keeps at most an eighth of the account in replies that wait for a turn", () => {
     const manual = new ManualReplica(createSoloReplica());
+    const { connections } = manual.replica;
+    connections.gate.limitMemory(8 * 1024 * 1024);
     // Only answers name their size, and the turn never comes.
     const client = {
       hold() {},
       hasTime: (bytes?: number) => bytes === undefined,
       nextTurn: () => new Promise(() => {}),
     };
-    const { answers, send } = connect(manual.replica, { client: client as unknown as GatedClient });
+    const { answers, connection, send } = connect(manual.replica, { client: client as unknown as GatedClient });
     send("SET a 1", "SET b 2", "SET c 3", "SET d 4");
     const counts = manual.open.map((one) => {
       manual.settle(one, replied("x".repeat(400 * 1024)));
       return answers.length;
     });
     expect(counts).toEqual([0, 0, 3, 3]);
+    connection.close();
+    expect(connections.waitingReplyBytes).toBe(0);
   });
 
   it("lets no read overtake earlier ones that take a slower way", () => {

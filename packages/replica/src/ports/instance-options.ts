@@ -2,7 +2,7 @@
 
 import type { CommitIndex } from "@quorate/core";
 import type { SupervisorPorts } from "@quorate/engine";
-import type { Gate, SpacePressure } from "@quorate/server";
+import type { SpacePressure } from "@quorate/server";
 import type { CommitRecorder } from "../backup/archive/recorder.ts";
 import type { Clock } from "../base/clock.ts";
 import type { Distrust } from "../base/distrust.ts";
@@ -40,7 +40,7 @@ export interface InstanceOptions extends StateOptions, ContainmentOptions {
   /** Called with the payload of each accepted block that has commands. */
   readonly onBlock: (payload: Uint8Array) => void;
   /** The gate of the client connections, which counts the connections that the servers accept. */
-  readonly gate: Pick<Gate, "acceptedCount" | "waitingReplies">;
+  readonly gate: { readonly acceptedCount: number };
   readonly onCommit: (index: CommitIndex) => void;
   /** Called at the start, and whenever this replica's epoch, role or peers may have changed. */
   readonly onPlace: (place: Place) => void;

@@ -11,7 +11,7 @@
 import type { Millis } from "@quorate/core";
 import type { Read, Supervisor } from "@quorate/engine";
 import { type Machine, replyBytes } from "@quorate/machine";
-import type { Gate, Outcome, ReadOrigin, Words } from "@quorate/server";
+import type { Outcome, ReadOrigin, Words } from "@quorate/server";
 import type { Clock } from "../base/clock.ts";
 import type { Watchdog } from "../fatal-work/watchdog.ts";
 import type { ReplicaObserver } from "../telemetry/observer.ts";
@@ -44,7 +44,7 @@ export interface ReadsOptions {
   readonly machine: Machine;
   readonly runtime: Supervisor<CommandTicket>;
   readonly clock: Clock;
-  readonly gate: Pick<Gate, "acceptedCount" | "waitingReplies">;
+  readonly gate: { readonly acceptedCount: number };
   readonly observer: Pick<ReplicaObserver, "read">;
   /** Returns the outcome that says why the replica currently refuses reads. */
   readonly refusal: () => Outcome;
@@ -177,7 +177,6 @@ export class Reads {
   /**
    * Postpones the reads of a user for a few read barriers. Node.js accepts only one connection in each iteration of the event loop,
    * so new clients need more iterations than that. While connections arrive, the user waits on, at most as long as its turn took.
-   * It also waits until the gate has delivered most of its replies.
    */
   #endUserTurn(user: string, turn: UserTurn): void {
     const { clock, gate, runtime } = this.#options;
@@ -190,11 +189,7 @@ export class Reads {
     const wait = (barriers: number): void => {
       const { acceptedCount } = gate;
       const waitsOn = (): boolean => barriers > 1 || (gate.acceptedCount > acceptedCount && clock.monotonic() < until);
-      const ready = (): void => {
-        if (waitsOn()) wait(barriers - 1);
-        else if (!gate.waitingReplies.mustPause(user, () => wait(1))) release("ready")();
-      };
-      runtime.read({ ready, fail: release("fail") });
+      runtime.read({ ready: () => (waitsOn() ? wait(barriers - 1) : release("ready")()), fail: release("fail") });
     };
     wait(Math.min(WAITED_BARRIERS, Math.floor(turn.usedMs / USER_TURN_MS)));
   }

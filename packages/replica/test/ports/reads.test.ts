@@ -1,6 +1,5 @@
 import type { Read } from "@quorate/engine";
 import { byteString, bytesOf, OK } from "@quorate/machine";
-import { WaitingReplies } from "@quorate/server";
 import { Driver } from "@quorate/test-kit/driver";
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
@@ -11,7 +10,7 @@ function readsOn(queue: Read[], options: object): Reads {
   return new Reads({
     runtime: { read: (read: Read) => queue.push(read), time: 0 },
     clock: { monotonic: () => 0 },
-    gate: { acceptedCount: 0, waitingReplies: new WaitingReplies() },
+    gate: { acceptedCount: 0 },
     observer: { read() {} },
     reports: { check() {} },
     refusal: () => ({ kind: "refused" }),
@@ -104,7 +103,7 @@ it.each([
 ])("reads of $readMs ms pause for $pauseMs ms if $backlog new connections wait", ({ backlog, pauseMs, readMs }) => {
   const queue: Read[] = [];
   const starts: number[] = [];
-  const gate = { acceptedCount: 0, waitingReplies: new WaitingReplies() };
+  const gate = { acceptedCount: 0 };
   let now = 0;
   const query = () => {
     starts.push(now);

@@ -135,8 +135,8 @@ export class Entry implements PendingCommand {
   reply: Reply | undefined;
   /** The memory of the reply in the account of the client. It is 0 unless the reply has had to wait. */
   replyBytes = 0;
-  /** Whether the reply counts in `WaitingReplies`. */
-  pausesReads = false;
+  /** Whether the reply waits for a turn at the gate. */
+  awaitsTurn = false;
   ending: Ending = "done";
   index: CommitIndex = 0;
   work: TimedWork | undefined;

@@ -68,8 +68,12 @@ const GRACE_MS = 5000;
 const BLOCK_MS = 1000;
 /** The measured memory of the objects and callbacks with which a command waits in a replica, in addition to its words. */
 const PENDING_BYTES = 640;
-/** The replies from the log that one connection keeps for its turn at the gate. Beyond this size, it delivers them at once. */
-const WAITING_REPLY_BYTES_MAX = 1024 * 1024;
+/**
+ * The part of the account that replies may take while they wait for turns. Commits and reads can make replies faster than a busy
+ * gate delivers them, so without this limit a client would be closed although it reads at once. The excess is delivered in the time
+ * of the commit or the read that has made it.
+ */
+const WAITING_REPLIES_SHARE = 1 / 8;
 /** The measured memory of a closed connection that a read of `readAside` keeps alive. */
 const ASIDE_BYTES = 4096;
 
@@ -153,8 +157,6 @@ export class Pipeline implements HandlerPipeline {
   #isTurning = false;
   /** The last command that the running `#turn` may answer without a turn at the gate, for example because it has just had one. */
   #admitted: Entry | undefined;
-  /** The memory of the replies that wait. */
-  #heldReplyBytes = 0;
 
   constructor(options: PipelineOptions) {
     this.#options = options;
@@ -583,9 +585,6 @@ export class Pipeline implements HandlerPipeline {
         const reply = finish === undefined ? outcome.reply : finish(outcome.reply);
         if (entry.onReply === undefined) this.#settle(entry, reply);
         else entry.onReply(reply);
-        // Unlike reads, commits cannot pause for a connection. Their replies would fill the account of a client that reads at once.
-        if (entry.way === "log" && this.#turns.isWaiting && this.#heldReplyBytes > WAITING_REPLY_BYTES_MAX)
-          this.#admitted = entry;
         break;
       }
       case "refused":
@@ -646,11 +645,14 @@ export class Pipeline implements HandlerPipeline {
     if (entry !== this.queue.head && entry.replyBytes === 0) this.#holdAnswer(entry, reply);
   }
 
-  /** Only replies that wait for the gate pause the reads of their user. Any other wait could depend on one of these reads. */
+  /** Counts an answer that cannot be delivered yet. If too many answers wait for turns, it admits this one instead. */
   #holdAnswer(entry: Entry, reply: Reply): void {
     this.#hold(entry, reply);
-    entry.pausesReads = entry.way === "barrier" && this.#turns.isWaiting && !this.isClosed;
-    if (entry.pausesReads) this.#shared.gate.waitingReplies.add(entry.user, entry.replyBytes);
+    if (!this.#turns.isWaiting || this.isClosed) return;
+    const shared = this.#shared;
+    entry.awaitsTurn = true;
+    shared.waitingReplyBytes += entry.replyBytes;
+    if (shared.waitingReplyBytes > WAITING_REPLIES_SHARE * shared.gate.memory.bytesMax) this.#admitted = entry;
   }
 
   /** Counts a reply as memory of the client until `#takeReply`. This may close the connection. */
@@ -658,7 +660,6 @@ export class Pipeline implements HandlerPipeline {
     if (this.isClosed) return;
     const bytes = replyBytes(reply, Infinity);
     entry.replyBytes += bytes;
-    this.#heldReplyBytes += bytes;
     this.#options.settings.client?.hold(bytes);
   }
 
@@ -669,8 +670,7 @@ export class Pipeline implements HandlerPipeline {
   #takeReply(entry: Entry): Reply {
     const reply = entry.reply!;
     entry.reply = NULL;
-    this.#heldReplyBytes -= entry.replyBytes;
-    if (entry.pausesReads) this.#shared.gate.waitingReplies.add(entry.user, -entry.replyBytes);
+    if (entry.awaitsTurn) this.#shared.waitingReplyBytes -= entry.replyBytes;
     if (entry.replyBytes > 0) this.#options.settings.client?.hold(-entry.replyBytes);
     return reply;
   }
@@ -716,7 +716,7 @@ export class Pipeline implements HandlerPipeline {
     if (this.#admitted !== undefined) this.#options.settings.client?.hasTime(bytes);
     else if (!this.hasTime(bytes)) {
       if (entry.replyBytes === 0) this.#holdAnswer(entry, reply);
-      return false;
+      return this.#admitted !== undefined;
     }
     return true;
   }

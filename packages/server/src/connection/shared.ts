@@ -25,6 +25,8 @@ export class SharedByConnections {
   openWrites = 0;
   /** The number of commands whose outcome the replica has yet to report, over all connections. */
   dueOutcomes = 0;
+  /** The memory of the replies that wait for a turn at the gate, over all connections. */
+  waitingReplyBytes = 0;
   readonly #replica: AccessHost;
   #trustedAccess: Access | undefined;
   #named: { readonly commands: CommandTable; readonly names: NameTable<TableEntry> } | undefined;

@@ -22,7 +22,6 @@ import { type MeasuredMemory, PROCESS_MEMORY } from "./measured-memory.ts";
 import { TlsTurns } from "./tls-turns.ts";
 import { Turns } from "./turns.ts";
 import { shrinkBufferPool } from "./views.ts";
-import { WaitingReplies } from "./waiting-replies.ts";
 
 /** The number of strangers. It is below the default connection limit of each server, so that strangers cannot lock users out. */
 const STRANGERS_MAX = 8192;
@@ -69,7 +68,6 @@ export class Gate {
   readonly tlsMemory: ClientMemory = new ClientMemory(TLS_SHARE * getHeapStatistics().heap_size_limit);
   /** The number of connections that all servers have accepted since the start. */
   acceptedCount = 0;
-  readonly waitingReplies: WaitingReplies = new WaitingReplies();
   readonly #strangersMemory = new ClientMemory(STRANGERS_SHARE * HELD_BYTES_MAX);
   readonly #clients = new Set<GatedClient>();
   readonly #strangers = new Set<GatedClient>();

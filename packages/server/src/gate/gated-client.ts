@@ -153,11 +153,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
    */
   nextTurn(): Promise<void> {
     if (this.#work === undefined) {
-      this.#work = {
-        steps: new Set(),
-        isDivisible: true,
-        takeTurn: (bytesMax) => this.#resumeWork(bytesMax / SMALL_BYTES),
-      };
+      this.#work = { steps: new Set(), isDivisible: true, takeTurn: () => this.#resumeWork() };
       this.#queueWork();
     }
     return new Promise((resolve) => this.#work!.steps.add(resolve));
@@ -241,16 +237,13 @@ export class GatedClient implements MemoryUser, WaitingInput {
     this.#parts.turns.add(this.#work!, `work ${this.owner}`);
   }
 
-  /**
-   * Resumes the oldest steps. Their count grows with the size of the slice while they are quick, so that their answers share a write.
-   * The steps of a closed connection only end their requests, whose memory no longer counts, so all of them resume.
-   */
-  #resumeWork(count: number): void {
+  /** Resumes the oldest step. Those of a closed connection only end their requests, whose memory no longer counts. */
+  #resumeWork(): void {
     const { steps } = this.#work!;
     for (const resume of steps) {
       steps.delete(resume);
       resume();
-      if (--count <= 0 && !this.isClosed) break;
+      if (!this.isClosed) break;
     }
     if (steps.size > 0) this.#queueWork();
     else this.#work = undefined;
