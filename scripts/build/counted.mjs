@@ -154,13 +154,17 @@ export const esbuildPlugin = {
   },
 };
 
+function countedModule(id) {
+  const [path, suffix] = id.split(/(?=\?)/);
+  return isCounted(path, suffix) ? countedCode(path) : undefined;
+}
+
 export const vitePlugin = {
   name: "counted-modules",
   enforce: "pre",
-  load(id) {
-    const [path, suffix] = id.split(/(?=\?)/);
-    return isCounted(path, suffix) ? countedCode(path) : undefined;
-  },
+  load: countedModule,
+  // Vitest caches a module by the text of its file, but counted code also depends on the tool and on `hashOfCounts`.
+  configureVitest: ({ defineCacheKeyGenerator }) => defineCacheKeyGenerator(({ id }) => countedModule(id)?.code),
 };
 
 /** Returns the JavaScript of a file that is not counted. That of the workspace is cached, so that no later process compiles it. */
