@@ -415,15 +415,14 @@ export class Pipeline implements HandlerPipeline {
   }
 
   #readStale(entry: Entry): void {
-    const { client } = this.#options.settings;
-    // The turn comes before the read, because thousands of large replies could otherwise wait for their turns together.
-    const takeTurn = (): Promise<void> | undefined => (client?.hasTime() === false ? client.nextTurn() : undefined);
     const read = (): void => {
       this.#admitted = entry;
       if (entry.options.origin?.isClosed === true) this.refuse(entry, neverSent("its sender has cancelled it"));
       else this.#receive(entry, this.#replica.readStale(this.#located(entry.words), entry.user));
     };
-    this.#schedule(entry, [takeTurn, read]);
+    const { client } = this.#options.settings;
+    // The turn comes before the read, because thousands of large replies could otherwise wait for their turns together.
+    this.#schedule(entry, client?.hasTime() === false ? [() => client.nextTurn(), read] : [read]);
   }
 
   /**
