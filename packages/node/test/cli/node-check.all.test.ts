@@ -3,7 +3,7 @@
 import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
-import { atScale, LOADER } from "@quorate/test-kit";
+import { LOADER } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 
 type Change = readonly [file: string, text: string, replacement: string];
@@ -57,7 +57,7 @@ async function outcomeOf(change?: Change, { before = "", flags = [] as readonly 
         return { ...loaded, source: String(loaded.source).replaceAll(text, replacement) };
       },
     });
-    const { checkNode } = await import("${urlOf("../src/node-check/check-node.ts")}");
+    const { checkNode } = await import("${urlOf("../../../server/src/node-check/check-node.ts")}");
     ${before}
     console.log(await checkNode().then(() => "passed", (error) => error.code + ": " + error.message));`;
   const words = [...flags, "--conditions=@quorate/source", "--import", LOADER, "--input-type=module", "-e", program];
@@ -65,17 +65,14 @@ async function outcomeOf(change?: Change, { before = "", flags = [] as readonly 
 }
 
 describe.concurrent("the check of Node.js", () => {
-  it.each(atScale("all") ? CASES : CASES.slice(0, 4))(
-    "names the interface if %s has no working %s",
-    async (file, text, replacement, named) => {
-      const outcome = await outcomeOf([file, text, replacement]);
-      const [, name = outcome] = /^configuration: Quorate relies on (.*), which does not work/.exec(outcome) ?? [];
-      expect(name).toContain(named);
-      expect(outcome).toMatch(/use a tested release of Node\.js, 26\.\d+ to \d+\.\d+/);
-      const page = readFileSync(new URL("../../../docs/contributing/node-internals.md", import.meta.url), "utf8");
-      expect(page.replaceAll("`", "")).toContain(`| ${name} |`);
-    },
-  );
+  it.each(CASES)("names the interface if %s has no working %s", async (file, text, replacement, named) => {
+    const outcome = await outcomeOf([file, text, replacement]);
+    const [, name = outcome] = /^configuration: Quorate relies on (.*), which does not work/.exec(outcome) ?? [];
+    expect(name).toContain(named);
+    expect(outcome).toMatch(/use a tested release of Node\.js, 26\.\d+ to \d+\.\d+/);
+    const page = readFileSync(new URL("../../../../docs/contributing/node-internals.md", import.meta.url), "utf8");
+    expect(page.replaceAll("`", "")).toContain(`| ${name} |`);
+  });
 
   it("passes if each turn of the event loop takes long", async () => {
     const before = `const sleep = () => {
