@@ -20,10 +20,10 @@ import { PROCESS_MEMORY } from "../packages/server/src/gate/measured-memory.ts";
 import { EtcdClient } from "../services/etcd/src/wire/client.ts";
 import { type AllServers, open, openAllServers, openWebSocket, request, TOKEN } from "./testing/all-servers.ts";
 
-const CLIENTS = 8;
-const ANSWERS = 600;
-/** No account counts an idle connection. It takes up to 24 KiB at each end, and both ends are in this process. */
-const UNCOUNTED_BYTES = CLIENTS * 2 * 24 * KIB;
+const CLIENTS = 40;
+const ANSWERS = 1200;
+/** No account counts an idle connection. And the replica frees up to 2 MiB of other memory between two measurements. */
+const UNCOUNTED_BYTES = CLIENTS * 32 * KIB + 2048 * KIB;
 const SIGN_IN = `AUTH ${TOKEN}\r\n`;
 
 interface Setting extends AllServers {

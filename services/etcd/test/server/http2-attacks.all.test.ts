@@ -374,21 +374,23 @@ it("the server encodes no further response for a client that the gate has closed
 });
 
 it("responses take turns even if the socket never fills", async () => {
+  let fastPort: number | undefined;
+  const meter = new WorkMeter();
+  const { _write } = Socket.prototype;
+  // A reader in this process cannot read while the server writes. The gate takes this method when it accepts the connection.
+  const write = vi.spyOn(Socket.prototype, "_write").mockImplementation(function (this: Socket, bytes, encoding, done) {
+    if (fastPort === undefined || this.remotePort !== fastPort) return _write.call(this, bytes, encoding, done);
+    meter.add(bytes.length);
+    done();
+  });
+  atEnd(() => write.mockRestore());
   const attacker = await new Attacker().signIn();
   await attacker.send(
     initialWindow(0),
     streams(28, (id) => call(id, "Range", { key: join("large") }), 3),
   );
   await waitUntil(() => gate().memory.bytes > 28 * LARGE_BYTES);
-  const meter = new WorkMeter();
-  const { _write } = Socket.prototype;
-  // A reader in this process cannot read while the server writes.
-  const write = vi.spyOn(Socket.prototype, "_write").mockImplementation(function (this: Socket, bytes, encoding, done) {
-    if (this.remotePort !== attacker.socket.localPort) return _write.call(this, bytes, encoding, done);
-    meter.add(bytes.length);
-    done();
-  });
-  atEnd(() => write.mockRestore());
+  fastPort = attacker.socket.localPort;
   attacker.socket.write(OPEN_WINDOWS);
   await waitUntil(() => meter.total > 28 * LARGE_BYTES);
   expect(meter.mostAtOnce).toBeLessThan(20 * LARGE_BYTES);
