@@ -1,10 +1,9 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
-import { call } from "@quorate/server";
+import { call, Turns } from "@quorate/server";
 import { atEnd, type RespClient } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { describe, expect, it, vi } from "vitest";
-import { GatedClient } from "../../../../packages/server/src/gate/gated-client.ts";
 import { openTestServer, type TestServerOptions } from "./open-server.ts";
 
 const MIB = 1024 * 1024;
@@ -213,7 +212,7 @@ describe("CLIENT TRACKING", () => {
     await cache.run(...TRACKING, "NOLOOP");
     await cache.run("GET", "a");
     // Only answers name their size.
-    const hasTime = vi.spyOn(GatedClient.prototype, "hasTime").mockImplementation((bytes) => bytes === undefined);
+    const hasTime = vi.spyOn(Turns.prototype, "hasTime").mockImplementation((_, bytes) => bytes === undefined);
     atEnd(() => hasTime.mockRestore());
     expect([await cache.run("SET", "a", "1"), await messages()]).toEqual(["OK", []]);
   });
