@@ -6,6 +6,7 @@ import type { Socket } from "node:net";
 import { Connection, type RunningReplica } from "@quorate/server";
 import { atEnd, RespClient, useSlowSteps, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, vi } from "vitest";
+import { Receipts } from "../packages/machine/src/features/receipts/receipts.ts";
 import {
   grpcMessage,
   HOST,
@@ -21,6 +22,7 @@ import { Pipeline } from "../packages/server/src/connection/pipeline.ts";
 import { EntryQueue } from "../packages/server/src/connection/queue.ts";
 import { GatedClient } from "../packages/server/src/gate/gated-client.ts";
 import { Grpc } from "../services/etcd/src/server/grpc.ts";
+import { Watches } from "../services/etcd/src/watch/watches.ts";
 import { EtcdClient } from "../services/etcd/src/wire/client.ts";
 import { Exchange } from "../services/http/src/exchange.ts";
 import { txnRequest } from "../services/http/src/schemas.ts";
@@ -324,6 +326,34 @@ it("stale reads over HTTP take turns after a sign-in", async () => {
   await expectTurns([[Exchange.prototype, "send"]], 1, () => holdSignIns(send));
 });
 
+it("requests for receipts that one certificate answers share the reads of their links", async () => {
+  const servers = await openAllServers();
+  const admin = await openAdmin(servers);
+  const entries = 100;
+  for (let at = 0; at < entries; at++) await admin.run("RECEIPT.RUN", `tag${at}`, "SET", "a", "1");
+  const link = vi.spyOn(Receipts.prototype, "link");
+  atEnd(() => link.mockRestore());
+  const proofs = await Promise.all(times(CONNECTIONS, () => servers.replica.prove(1, 0)));
+  expect(new Set(proofs.map((proof) => proof?.leaves.length))).toEqual(new Set([entries - 1]));
+  expect(link.mock.calls.length).toBeLessThan(5 * entries);
+});
+
+it("the observers of an etcd election take turns after a commit", async () => {
+  const { portOf } = await openAllServers();
+  const url = `http://${HOST}:${portOf("etcd")}`;
+  const client = await EtcdClient.connect({ url, user: { name: "root", password: TOKEN } });
+  atEnd(() => client.close());
+  const put = () => client.call("Put", { key: Buffer.from("election/1") });
+  await put();
+  await expectTurns([[Grpc.prototype, "encode"]], 1, async () => {
+    const add = vi.spyOn(Watches.prototype, "open");
+    atEnd(() => add.mockRestore());
+    for (let at = 0; at < CONNECTIONS; at++) client.open("Observe", { name: Buffer.from("election") }, true);
+    await waitUntil(() => add.mock.calls.length === CONNECTIONS, "the watches of all observers");
+    return put;
+  });
+});
+
 // The ledger admits only 32 reads of a user at a time, so they cannot wait together.
 it("requests of JSON-RPC take turns after a commit", async () => {
   const { portOf, replica } = await openAllServers();
@@ -341,6 +371,21 @@ describe("HTTP requests take turns after", () => {
       request("GET /v1/kv/a", "", "Authorization: Bearer wrong"),
     );
     await expectTurns([[Exchange.prototype, "sendProblem"]], 1, () => holdSignIns(send));
+  });
+
+  it("the signatures of their receipts", async () => {
+    const servers = await openAllServers();
+    const { portOf, replica } = servers;
+    await (await openAdmin(servers)).run("RECEIPT.RUN", "tag", "SET", "a", "1");
+    const send = sendToAll(await openMany(() => open(portOf("http"))), request("GET /v1/receipts/1", ""));
+    await expectTurns([[Exchange.prototype, "encode"]], 1, async () => {
+      const proof = await replica.prove(1, 0);
+      const signed = Promise.withResolvers<typeof proof>();
+      const prove = vi.spyOn(replica, "prove").mockReturnValue(signed.promise);
+      send();
+      await waitUntil(() => prove.mock.calls.length === CONNECTIONS, "the requests of all connections");
+      return () => signed.resolve(proof);
+    });
   });
 
   it("the previous request of their connection", async () => {

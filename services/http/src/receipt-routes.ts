@@ -25,6 +25,8 @@ export async function getReceipt(exchange: Exchange): Promise<void> {
   const proof = await replica.prove(Number(number), fromEpoch);
   if (proof === undefined)
     throw problem("NOQUORUM", `no quorum has signed receipt ${number} in time; try again, or ask another member`);
+  // All requests that have waited for the same signatures continue together.
+  if (!exchange.client.hasTime()) await exchange.nextTurn();
   const receipt = base64(encodeReceipt({ ...proof, entry: bytesOf(reply.value) }));
   exchange.sendJson(200, { receipt } satisfies ReceiptReport);
 }

@@ -4,6 +4,7 @@
 import {
   type Certificate,
   type Chain,
+  type ChainLink,
   headStatement,
   type MemberNumber,
   type Millis,
@@ -75,26 +76,37 @@ export class Prover {
     const { epoch } = this.#ports.epochs.epoch;
     if (this.#pending?.epoch !== epoch) this.#pending = undefined;
     if (this.#certified?.epoch !== epoch) this.#certified = undefined;
-    do this.#requests = this.#requests.filter((request) => !this.#answer(request, now));
-    while (this.#collect(now));
+    do {
+      if (this.#requests.length > 0) this.#answerAll(now);
+    } while (this.#collect(now));
     this.wakeAt = this.#pending?.askAt ?? Number.POSITIVE_INFINITY;
+  }
+
+  /** One certificate can answer thousands of requests, whose proofs have mostly the same links. So each link is read only once. */
+  #answerAll(now: Millis): void {
+    const chain = this.#ports.chain();
+    const links = new Map<number, ChainLink | undefined>();
+    const linkOf: Chain["link"] = (number) => {
+      if (!links.has(number)) links.set(number, chain.link(number));
+      return links.get(number);
+    };
+    this.#requests = this.#requests.filter((request) => !this.#answer(request, linkOf, now));
   }
 
   /**
    * Answers a client's request for a receipt if the proof is ready. Fails the request if it has timed out, or if the state no
    * longer has its entry of the receipt chain. Returns whether the request is finished.
    */
-  #answer({ answer, entry, fromEpoch, until }: Request, now: Millis): boolean {
+  #answer({ answer, entry, fromEpoch, until }: Request, linkOf: Chain["link"], now: Millis): boolean {
     const { epochs } = this.#ports;
-    const chain = this.#ports.chain();
-    const link = chain.link(entry);
+    const link = linkOf(entry);
     if (link === undefined || now >= until) {
       answer(undefined);
       return true;
     }
     if (this.#certified === undefined || !covers(this.#certified.length, entry)) return false;
     const { epoch, length, signatures } = this.#certified;
-    const leaves = Array.from({ length: length - entry }, (_, at) => chain.link(entry + 1 + at)?.leaf);
+    const leaves = Array.from({ length: length - entry }, (_, at) => linkOf(entry + 1 + at)?.leaf);
     if (!leaves.every((leaf) => leaf !== undefined)) return false;
     answer({ previous: link.previous, leaves, epoch, signatures, epochs: epochs.from(fromEpoch) });
     return true;

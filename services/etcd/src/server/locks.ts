@@ -56,17 +56,22 @@ async function findFirst({ caller }: Context, name: Uint8Array, ...order: readon
 }
 
 /**
- * Waits for the next events of a range from revision `start` on, and returns them. Returns undefined if the history no longer has
- * them.
+ * Waits for the next events of a range from revision `start` on, and returns what `use` makes of them. Returns undefined if the
+ * history no longer has them. `use` runs within the time limit of the watches, because one commit can wake thousands of calls.
  */
-async function nextEvents(context: Context, range: KeyRange, start: number): Promise<WatchEvent[] | undefined> {
+async function nextEvents<Result>(
+  context: Context,
+  range: KeyRange,
+  start: number,
+  use: (events: readonly WatchEvent[]) => Result,
+): Promise<Result | undefined> {
   const { call, caller, server } = context;
   const opening = await caller.run(openingWords(range, start), "stale");
   const events: WatchEvent[] = [];
   const reserve = call.client.gated.reservation();
   let heldBytes = 0;
   let close = (): void => {};
-  const arrived = new Promise<WatchEvent[] | undefined>((resolve, reject) => {
+  const arrived = new Promise<Result | undefined>((resolve, reject) => {
     const stream = server.watches.open<readonly WatchEvent[]>({
       ...{ user: caller.user, tenant: caller.tenant, format: "events", isCongested: false },
       encode: (page) => page,
@@ -77,7 +82,7 @@ async function nextEvents(context: Context, range: KeyRange, start: number): Pro
       },
       send() {
         if (events.length === 0) return;
-        resolve(events.splice(0));
+        resolve(use(events.splice(0)));
         stream.close();
       },
       discard() {
@@ -113,7 +118,7 @@ async function contend({ lease: given, name, value }: Contender, context: Contex
     for (;;) {
       const { found, revision: at } = await findFirst(context, name, "DESCEND", "MAXCREATE", created - 1, "KEYSONLY");
       if (found === undefined) break;
-      await nextEvents(context, rangeOf(found.key), at + 1);
+      await nextEvents(context, rangeOf(found.key), at + 1, () => {});
     }
     const own = firstIn(await caller.run(["ETCD.RANGE", key, "KEYSONLY"]));
     if (own.found?.createRevision !== created) throw new Status("UNKNOWN", "mutex: session is expired");
@@ -157,9 +162,7 @@ async function observe({ name }: Contender, context: Context): Promise<never> {
     return { leader: found?.key, next: revision + 1 };
   };
   /** Returns undefined if the leader must be read again. */
-  const sendChanges = async ({ leader, next }: Observation): Promise<Observation | undefined> => {
-    const events = await nextEvents(context, leader === undefined ? contendersOf(name) : rangeOf(leader), next);
-    if (events === undefined) return undefined;
+  const sendEvents = ({ leader, next }: Observation, events: readonly WatchEvent[]): Observation | undefined => {
     for (const { after } of events) {
       next = after.modRevision + 1;
       if (after.key !== (leader ??= after.key)) continue;
@@ -167,6 +170,10 @@ async function observe({ name }: Contender, context: Context): Promise<never> {
       send(after.modRevision, after);
     }
     return { leader, next };
+  };
+  const sendChanges = (seen: Observation): Promise<Observation | undefined> => {
+    const range = seen.leader === undefined ? contendersOf(name) : rangeOf(seen.leader);
+    return nextEvents(context, range, seen.next, (events) => sendEvents(seen, events));
   };
   for (let seen: Observation | undefined; ; await call.drained())
     seen = await (seen === undefined ? sendLeader() : sendChanges(seen));
