@@ -3,7 +3,7 @@
 import { once } from "node:events";
 import { connect as connectHttp2 } from "node:http2";
 import type { Socket } from "node:net";
-import { Connection, type RunningReplica } from "@quorate/server";
+import { Connection, gatedClient, type RunningReplica } from "@quorate/server";
 import { atEnd, RespClient, useSlowSteps, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, vi } from "vitest";
 import { Receipts } from "../packages/machine/src/features/receipts/receipts.ts";
@@ -396,7 +396,7 @@ describe("HTTP requests take turns after", () => {
   });
 
   it("a sign-in during which their bodies have arrived", async () => {
-    const { portOf, replica } = await openAllServers();
+    const { portOf, replica, serverEndOf } = await openAllServers();
     // A stranger's input would wait in the gate instead.
     const sockets = await Promise.all(times(3 * CONNECTIONS, () => open(portOf("http"), request("GET /v1/kv/a", ""))));
     // The stream of a request takes a body of this size. A turn admits 4 MiB of such bodies.
@@ -405,6 +405,11 @@ describe("HTTP requests take turns after", () => {
     const wait = async () => {
       const end = await holdSignIns(send, sockets.length);
       await waitUntil(() => replica.connections.gate.memory.bytes > sockets.length * bytes, "all bodies");
+      const clients = sockets.map((socket) => gatedClient(serverEndOf(socket)));
+      await waitUntil(() => clients.every(({ hasWaitingInput }) => !hasWaitingInput), "the parsing of all bodies");
+      // Otherwise a slow machine would spread the requests over turns before they read their bodies.
+      const clock = vi.spyOn(performance, "now").mockReturnValue(performance.now());
+      atEnd(() => clock.mockRestore());
       return end;
     };
     await expectTurns([[txnRequest, "safeParse"]], 3, wait, (4 * MIB) / bytes + 6);

@@ -22,8 +22,10 @@ import { type AllServers, open, openAllServers, openWebSocket, request, TOKEN } 
 
 const CLIENTS = 40;
 const ANSWERS = 1200;
-/** No account counts an idle connection. And the replica frees up to 2 MiB of other memory between two measurements. */
-const UNCOUNTED_BYTES = CLIENTS * 32 * KIB + 2048 * KIB;
+/** No account counts an idle connection. */
+const UNCOUNTED_BYTES = CLIENTS * 32 * KIB;
+/** The other memory that the replica may free between two measurements. It matters only if the account has no reserve. */
+const NOISE_BYTES = 2048 * KIB;
 const SIGN_IN = `AUTH ${TOKEN}\r\n`;
 
 interface Setting extends AllServers {
@@ -33,6 +35,8 @@ interface Setting extends AllServers {
 
 interface Case {
   open(setting: Setting): Promise<Socket>;
+  /** Whether the server joins its answers, so that the account has their exact size instead of an estimate for each write. */
+  readonly isExact?: boolean;
   /** The request that each client repeats, or an action that causes an event for all clients. */
   readonly cause: string | Buffer | ((setting: Setting) => Promise<unknown>);
 }
@@ -91,7 +95,7 @@ const CASES: Readonly<Record<string, Case>> = {
       ),
     cause: put,
   },
-  "events of gRPC": { open: grpcWatch, cause: put },
+  "events of gRPC": { open: grpcWatch, cause: put, isExact: true },
 };
 
 /** Fills the system's buffers for a client that has stopped reading, so that further output waits in the process. */
@@ -114,33 +118,36 @@ async function usedBytes(): Promise<number> {
   return arrayBuffers + heapUsed;
 }
 
-it.each(Object.entries(CASES))("the account includes the memory of unread %s", async (name, { cause, open }) => {
-  const servers = await openAllServers();
-  const admin = await RespClient.connect(servers.portOf("redis"));
-  await admin.run("AUTH", TOKEN);
-  const url = `http://${HOST}:${servers.portOf("etcd")}`;
-  const etcd = await EtcdClient.connect({ url, user: { name: "root", password: TOKEN } });
-  atEnd(() => etcd.close());
-  const setting = { ...servers, admin, etcd };
-  const account = name.includes("proxy") ? servers.proxy.memory : servers.replica.connections.gate.memory;
-  // This client reads, and stays. So the servers keep what all watches and subscribers share.
-  await open(setting);
-  const clients = await Promise.all(times(CLIENTS, () => open(setting)));
-  await Promise.all(clients.map((client) => fillBuffers(servers.serverEndOf(client.pause()))));
-  const before = account.bytes;
-  for (let at = 0; at < ANSWERS; at++) {
-    if (typeof cause === "function") await cause(setting);
-    else for (const client of clients) client.write(cause);
-    // Servers join the answers of one turn into one write.
-    await nextTurn();
-    await nextTurn();
-  }
-  const withAnswers = { used: await usedBytes(), counted: account.bytes };
-  expect(withAnswers.counted - before, "the growth of the account").toBeGreaterThan(CLIENTS * ANSWERS);
-  const ends = clients.map(servers.serverEndOf);
-  for (const client of clients) client.destroy();
-  await waitUntil(() => ends.every(({ closed }) => closed), "the end of the connections");
-  ends.length = 0;
-  const freed = { used: withAnswers.used - (await usedBytes()), counted: withAnswers.counted - account.bytes };
-  expect(freed.used).toBeLessThan(freed.counted + UNCOUNTED_BYTES);
-});
+it.each(Object.entries(CASES))(
+  "the account includes the memory of unread %s",
+  async (name, { cause, isExact, open }) => {
+    const servers = await openAllServers();
+    const admin = await RespClient.connect(servers.portOf("redis"));
+    await admin.run("AUTH", TOKEN);
+    const url = `http://${HOST}:${servers.portOf("etcd")}`;
+    const etcd = await EtcdClient.connect({ url, user: { name: "root", password: TOKEN } });
+    atEnd(() => etcd.close());
+    const setting = { ...servers, admin, etcd };
+    const account = name.includes("proxy") ? servers.proxy.memory : servers.replica.connections.gate.memory;
+    // This client reads, and stays. So the servers keep what all watches and subscribers share.
+    await open(setting);
+    const clients = await Promise.all(times(CLIENTS, () => open(setting)));
+    await Promise.all(clients.map((client) => fillBuffers(servers.serverEndOf(client.pause()))));
+    const before = account.bytes;
+    for (let at = 0; at < ANSWERS; at++) {
+      if (typeof cause === "function") await cause(setting);
+      else for (const client of clients) client.write(cause);
+      // Servers join the answers of one turn into one write.
+      await nextTurn();
+      await nextTurn();
+    }
+    const withAnswers = { used: await usedBytes(), counted: account.bytes };
+    expect(withAnswers.counted - before, "the growth of the account").toBeGreaterThan(CLIENTS * ANSWERS);
+    const ends = clients.map(servers.serverEndOf);
+    for (const client of clients) client.destroy();
+    await waitUntil(() => ends.every(({ closed }) => closed), "the end of the connections");
+    ends.length = 0;
+    const freed = { used: withAnswers.used - (await usedBytes()), counted: withAnswers.counted - account.bytes };
+    expect(freed.used).toBeLessThan(freed.counted + UNCOUNTED_BYTES + (isExact ? NOISE_BYTES : 0));
+  },
+);
