@@ -36,7 +36,8 @@ let replay_epoch () =
       if not (Members.counts members b) then refuse "member %d accepts %s, which does not count" m (print_block b);
       Replica.accept replica b;
       note "blocks accepted"
-    | "advance" -> let round = int () in Replica.advance replica round (list word)
+    | "advance" -> let round = int () in Replica.advance replica ~lacks_bytes:false round (list word)
+    | "advance-to-released" -> let round = int () in Replica.advance replica ~lacks_bytes:true round (list word)
     | "expire" -> Replica.expire replica
     | "restore" -> Replica.restore replica (int ())
     | "deceived" -> note "members left out of an epoch, after a forged state in crash mode"

@@ -98,21 +98,25 @@ let match_commit t next commits =
     t.unordered <- List.filter (isUnordered [ commit ]) t.unordered;
     rest
 
-(* The engine has made these commits, and has stopped in this round. The model must do the same. *)
-let rec advance t round commits =
+(* The engine has made these commits, and has stopped in this round. The model must do the same. If the engine `lacks_bytes` of its next
+   commit, the model's next step must make a commit in that round, and a later call takes that step. *)
+let rec advance t ~lacks_bytes round commits =
   (match t.state.todo with
    | a :: _ when List.nth_opt t.reached 0 <> Some (t.state.current, a) -> t.reached <- (t.state.current, a) :: t.reached
    | _ -> ());
   match step t.committee (view t) t.unordered t.state with
   | None ->
     if commits <> [] || t.state.current <> round then
-      refuse "the engine passes a slot of round %d at which the model waits" t.state.current
+      refuse "the engine passes a slot of round %d at which the model waits" t.state.current;
+    if lacks_bytes then refuse "the engine reads blocks for a commit in round %d, where the model waits" round
+  | Some next when lacks_bytes && commits = [] && t.state.current = round && next.log != t.state.log ->
+    note "waits for released blocks"
   | Some next ->
     if next.current > round then refuse "the engine waits in round %d, which the model passes" round;
     note_slot t;
     let rest = if next.log == t.state.log then commits else match_commit t next commits in
     t.state <- next;
-    advance t round rest
+    advance t ~lacks_bytes round rest
 
 let begin_read t id heads =
   let answers = Array.make t.committee.members [] in

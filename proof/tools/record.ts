@@ -38,8 +38,9 @@ export function recordCommitter(committer: Committer, process: Process): void {
     const hasResult = commits.length > known || committer.undecidedRound !== round;
     if (!hasInput && !hasResult) return;
     hasInput = false;
+    const event = committer.needed.length > 0 ? "advance-to-released" : "advance";
     if (committer.isRestoring && !hasResult) process.emit("await-covering");
-    else process.emit("advance", committer.undecidedRound, list(commits.slice(known).map(printCommit)));
+    else process.emit(event, committer.undecidedRound, list(commits.slice(known).map(printCommit)));
   };
 }
 

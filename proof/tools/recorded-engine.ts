@@ -4,12 +4,13 @@ import type { Ports } from "@quorate/engine";
 import { Reads as PlainReads } from "../../packages/engine/src/apply/reads.ts";
 import { Signer as PlainSigner } from "../../packages/engine/src/byzantine/signer.ts";
 import { EpochCore as PlainCore } from "../../packages/engine/src/core.ts";
+import { Block } from "../../packages/engine/src/dag/block.ts";
 import { FRONTIER, RECOVERY } from "../../packages/engine/src/frame-kinds.ts";
 import { decodeMessage } from "../../packages/engine/src/messages.ts";
 import { Recovery as PlainRecovery } from "../../packages/engine/src/sync/recovery.ts";
 import { isForgedPoint } from "../../packages/sim/src/scenario/named/false-states.ts";
 import { before, recordAuthor, recordCommitter, recordReads, recordSigner } from "./record.ts";
-import { Process, Trace } from "./trace.ts";
+import { hashOf, Process, releasedHashes, Trace } from "./trace.ts";
 
 let traces = new Map<number, Trace>();
 let byzantine: readonly MemberNumber[] = [];
@@ -20,6 +21,18 @@ export function startRecording(members: readonly MemberNumber[]): ReadonlyMap<nu
   traces = new Map();
   return traces;
 }
+
+// A block can enter a DAG without its bytes, at a start or after a snapshot. The trace still names it by its content.
+const { release, renewed } = Block.prototype;
+Block.prototype.release = function () {
+  releasedHashes.set(this, hashOf(this));
+  release.call(this);
+};
+Block.prototype.renewed = function (members) {
+  const block = renewed.call(this, members);
+  releasedHashes.set(block, hashOf(this));
+  return block;
+};
 
 const processOf = (core: PlainCore): Process => (core as EpochCore).process;
 

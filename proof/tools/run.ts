@@ -31,6 +31,7 @@ const SAMPLED = [
   "proposals",
   "random graphs with a window",
   "reads after a new slot",
+  "waits for released blocks",
   "reads in random graphs",
   "reads in simulations",
   "recoveries answered in Byzantine mode",

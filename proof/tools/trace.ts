@@ -13,6 +13,12 @@ const nameOf = ({ author, round }: BlockRef): string => `${author}:${round}`;
 export const printCommit = ({ blocks, point }: EngineCommit): string =>
   [nameOf(point), blocks.map(nameOf), point.covering.map(nameOf), point.time, point.credits, point.writers].join("|");
 
+/** The hashes of the blocks whose bytes the engine has released. */
+export const releasedHashes = new WeakMap<Block, string>();
+
+export const hashOf = (block: Block): string =>
+  block.bytes === undefined ? releasedHashes.get(block)! : createHash("sha256").update(block.content).digest("base64");
+
 function printBlock(block: Block, members: number, id: number): string {
   const authorsIn = (mask: Mask) => list([...Array(2 * members).keys()].filter((author) => hasMember(mask, author)));
   const weakParents: string[] = [];
@@ -73,7 +79,7 @@ export class Trace {
 
   /** Returns the number by which events name a block. Blocks have the same id if they have the same content. */
   idOf(block: Block): number {
-    const hash = createHash("sha256").update(block.content).digest("base64");
+    const hash = hashOf(block);
     if (!this.#ids.has(hash)) {
       const id = this.#blocks.length;
       this.#ids.set(hash, id);

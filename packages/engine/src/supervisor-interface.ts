@@ -188,7 +188,7 @@ export interface SupervisorPorts<T extends Ticket = Ticket> {
 }
 
 export interface SupervisorStart {
-  /** All records of the block log, in order. */
+  /** The records of the block log, in order. Those of its `LogOutline` suffice. */
   readonly records: Iterable<LogRecord>;
   /** All epoch certificates that were stored with `keepCertificate`, in order. */
   readonly certificates: readonly Uint8Array[];

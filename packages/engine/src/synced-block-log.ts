@@ -5,13 +5,15 @@
 // signature leaves the replica. The wrapper tracks only positions, so an error in the bookkeeping of rounds or signatures does not
 // affect these assertions.
 import type { Round } from "@quorate/core";
-import type { Absence, BlockLog, LogRecord } from "./ports.ts";
+import type { Absence, BlockLog, LogRecord, Span } from "./ports.ts";
 
 export class SyncedBlockLog implements BlockLog {
   readonly #blockLog: BlockLog;
   /** The position of the newest record. `#durable` is the position of the newest record that a finished sync has covered. */
   #appended = 0;
   #durable = 0;
+  /** The total size of the records that no finished sync has covered. The block log may still have them in memory. */
+  unsyncedBytes = 0;
 
   constructor(blockLog: BlockLog) {
     this.#blockLog = blockLog;
@@ -21,8 +23,8 @@ export class SyncedBlockLog implements BlockLog {
    * Registers the records that were found in the block log at startup. A killed process may have left them in the page cache, so
    * they need a sync too.
    */
-  found(records: readonly LogRecord[]): void {
-    this.#appended = records.at(-1)?.position ?? 0;
+  found(span: Span | undefined): void {
+    this.#appended = span?.last ?? 0;
   }
 
   /** Whether the record at this position is durable: a sync that began after its append has finished. */
@@ -31,14 +33,17 @@ export class SyncedBlockLog implements BlockLog {
   }
 
   append(round: Round, bytes: Uint8Array): number {
+    this.unsyncedBytes += bytes.length;
     this.#appended = this.#blockLog.append(round, bytes);
     return this.#appended;
   }
 
   sync(done: () => void): void {
     const upTo = this.#appended;
+    const { unsyncedBytes } = this;
     this.#blockLog.sync(() => {
       this.#durable = upTo;
+      this.unsyncedBytes -= unsyncedBytes;
       done();
     });
   }

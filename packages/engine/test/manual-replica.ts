@@ -3,10 +3,11 @@ import { createMachine, MemoryStore } from "@quorate/machine";
 import { redisModule } from "@quorate/redis/module";
 import { adaptMachine, type CommandTicket } from "@quorate/sim";
 import { BLOCK_KIND } from "../src/frame-kinds.ts";
+import { spanOf } from "../src/log-outline.ts";
 import { DEFAULT_RULES, DEFAULT_TUNING } from "../src/options.ts";
 import type { LogRecord } from "../src/ports.ts";
 import { createRuntime } from "../src/runtime.ts";
-import type { Runtime, Start } from "../src/runtime-interface.ts";
+import type { Runtime } from "../src/runtime-interface.ts";
 import { committeeOf } from "./committee.ts";
 
 /**
@@ -29,7 +30,7 @@ export class ManualReplica {
   #wake: { readonly time: number; readonly run: () => void } = { time: Number.POSITIVE_INFINITY, run: () => undefined };
   #now = 1;
 
-  constructor(self: number, members: number, { lostDisk = false, records = [] }: Partial<Start> = {}) {
+  constructor(self: number, members: number, { lostDisk = false, records = [] as readonly LogRecord[] } = {}) {
     this.records.push(...records);
     const committee = committeeOf(members, (members - 1) >> 1);
     this.runtime = createRuntime<CommandTicket>(
@@ -49,14 +50,14 @@ export class ManualReplica {
             this.#synced = done;
           },
           find: () => undefined,
-          read: (_position, _bytesMax, done) => done([]),
+          read: (from, _bytesMax, done) => done(this.records.filter(({ position }) => position >= from)),
           forget: () => undefined,
         },
         links: { send: (to, _channel, frame) => this.sent.push({ to, frame }), flush: () => undefined },
         machine: this.machine,
       },
     );
-    this.runtime.start({ records: this.records.slice(), lostDisk });
+    this.runtime.start({ span: spanOf(this.records), lostDisk });
   }
 
   /** Advances the clock by one millisecond, and runs the work that is due. */

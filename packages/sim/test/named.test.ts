@@ -16,6 +16,7 @@ const SAMPLE = [
   "outage-when-idle",
   "raced-offers",
   "short-absence",
+  "large-log",
   "grow-and-shrink",
   "lost-disk-in-new-epoch",
   "fence-paused",

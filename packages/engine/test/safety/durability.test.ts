@@ -47,6 +47,7 @@ describe("an own block", () => {
     cluster.restart("kill");
     expect(cluster.head(0)).toBe(0);
     cluster.finishSync();
+    cluster.run();
     expect(cluster.head(0)).toBe(1);
   });
 

@@ -140,11 +140,9 @@ describe("a member", () => {
     expect(cluster.head(4)).toBe(1);
   });
 
-  // Without memory for blocks, a commit releases those of the decided rounds, and a snapshot then drops them.
-  const tuning = { blockBytesMax: 0 };
-
   it("accepts its own blocks after a snapshot only after their parents", () => {
-    const cluster = new ScriptedCluster({ tuning });
+    // Without memory for applied blocks, a commit releases those that it has covered, and a snapshot then drops them.
+    const cluster = new ScriptedCluster({ tuning: { appliedBytesMax: 0 } });
     const point = cluster.runtime.statePoint!;
     cluster.sendRounds(1, 2);
     cluster.sendRounds(3, 3, { tick: true });
@@ -156,22 +154,25 @@ describe("a member", () => {
   });
 
   it("makes no block after a snapshot until it has the blocks for which its last block has voted", () => {
-    const cluster = new ScriptedCluster({ stakes: [1, 1, 1, 1, 1], tuning });
+    const rules = { gcDepth: 6, weakDepth: 3 };
+    const cluster = new ScriptedCluster({ stakes: [1, 1, 1, 1, 1], rules, tuning: { blockBytesMax: 0 } });
     const point = cluster.runtime.statePoint!;
     const parents = [1, 2, 3];
-    const sendRounds = (last: number): void => {
-      for (let round = 1; round <= last; round++)
-        for (const author of parents)
-          cluster.sendBlock(author, round, round === 1 ? {} : { parents, tick: round === 3 });
-    };
-    cluster.sendBlock(4, 1);
-    sendRounds(8);
-    cluster.sendBlock(4, 9, { parents, previous: 1 });
+    const blockOf = (author: number, round: number): Uint8Array =>
+      cluster.proposal(author, round, round === 1 ? {} : { parents, tick: round === 3 });
+    for (let round = 1; round <= 17; round++)
+      for (const author of parents) cluster.send(author, blockOf(author, round));
+    // The missing parent is below the horizon, but above that of the snapshot.
+    cluster.sendBlock(4, 19, { parents: [0, 1, 2], previous: 1 });
+    for (const author of parents) cluster.send(author, blockOf(author, 18));
     expect(cluster.membersIn(cluster.ownBlocks.at(-1)!.sameRoundVotes)).toEqual([0, 4]);
+    // The horizon stays low while the committer waits for the bytes of the ticks.
     cluster.runtime.restored(point, [], 0);
-    sendRounds(9);
+    cluster.holdsReads = true;
+    for (let round = 1; round <= 19; round++)
+      for (const author of parents) cluster.send(author, blockOf(author, round));
     cluster.submit();
-    expect(cluster.ownRounds.at(-1)).toBe(9);
+    expect(cluster.ownRounds.at(-1)).toBe(19);
     cluster.sendBlock(4, 1);
     expect(cluster.membersIn(cluster.ownBlocks.at(-1)!.strongParents)).toEqual([0, 1, 2, 3, 4]);
   });

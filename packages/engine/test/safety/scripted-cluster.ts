@@ -2,10 +2,19 @@
 // put the member into the one situation in which a rule matters. The disk keeps only synced records across a loss of power.
 import { type AuthorIndex, type Committee, concatBytes, createCommittee, type Round } from "@quorate/core";
 import { createToyCrypto } from "@quorate/sim";
-import { Block, headerBytesMax, isProposal, NO_DIGEST, withSignatures, writeHeader } from "../../src/dag/block.ts";
+import {
+  Block,
+  headerBytesMax,
+  isProposal,
+  NO_DIGEST,
+  withSignatures,
+  writeHeader,
+  writeWord,
+} from "../../src/dag/block.ts";
 import { encodeSignatures, isFor } from "../../src/dag/certificate.ts";
 import { addMember, hasMember, type Mask, makeMask } from "../../src/dag/mask.ts";
 import { BLOCK_KIND, HEADS, SIGNATURE } from "../../src/frame-kinds.ts";
+import { spanOf } from "../../src/log-outline.ts";
 import { decodeMessage, encodeMessage, type Message } from "../../src/messages.ts";
 import { DEFAULT_RULES, DEFAULT_TUNING, type Rules, type Tuning } from "../../src/options.ts";
 import type { Commit, LogRecord, Ports, Progress } from "../../src/ports.ts";
@@ -43,6 +52,8 @@ export interface Draft {
   readonly tick?: boolean;
   readonly checkpoint?: boolean;
   readonly commands?: 0 | 1;
+  /** The size of the command. Default: 1. */
+  readonly commandBytes?: number;
   /** The block's timestamp. Tests vary it to make two different blocks for the same author and round. */
   readonly time?: number;
 }
@@ -82,6 +93,8 @@ export class ScriptedCluster {
   records: LogRecord[] = [];
   /** Whether syncs of the disk stay pending until the test calls `finishSync`. */
   holdsSyncs = false;
+  /** Whether new reads of the disk never finish. */
+  holdsReads = false;
   /** The number of further syncs that complete before they return, as on a fast disk. */
   instantSyncs = 0;
   readonly #rules: Rules;
@@ -157,7 +170,13 @@ export class ScriptedCluster {
 
   /** Encodes a block without signatures. In Byzantine mode, such a block is only a proposal. */
   proposal(author: AuthorIndex, round: Round, draft: Draft = {}): Uint8Array {
-    const { parents = round === 1 ? [] : this.others, previous = round - 1, votes = [], ...rest } = draft;
+    const {
+      parents = round === 1 ? [] : this.others,
+      previous = round - 1,
+      votes = [],
+      commandBytes = 1,
+      ...rest
+    } = draft;
     const members = this.committee.members.length;
     const previousDigest = this.#digests.get(`${author} ${previous}`) ?? NO_DIGEST;
     const header = {
@@ -168,7 +187,8 @@ export class ScriptedCluster {
       ...rest,
     };
     const bytes = new Uint8Array(headerBytesMax(members));
-    const payload = Uint8Array.from(header.commands === 0 ? [] : [1, 0, 0, 0, 1]);
+    const payload = new Uint8Array(header.commands * (4 + commandBytes)).fill(1);
+    if (header.commands > 0) writeWord(payload, 0, commandBytes);
     const content = concatBytes([bytes.subarray(writeHeader(bytes, bytes.length, header, members)), payload]);
     return this.#isByzantine ? withSignatures(content, NO_SIGNATURES) : content;
   }
@@ -263,9 +283,20 @@ export class ScriptedCluster {
     [this.#sent, this.#deferred, this.#timer, this.#sync] = [[], [], undefined, undefined];
     const options = { committee: this.committee, self: 0, rules: this.#rules, tuning: this.#tuning };
     this.runtime = createRuntime(options, this.#ports());
-    this.runtime.start({ records: this.records.slice(), lostDisk });
+    this.runtime.start({ span: spanOf(this.records), lostDisk });
     for (const member of this.others) this.runtime.linkUp(member);
     this.run();
+  }
+
+  #read(from: number, bytesMax: number): readonly LogRecord[] {
+    const found: LogRecord[] = [];
+    let bytes = 0;
+    for (const record of this.records.filter(({ position }) => position >= from)) {
+      bytes += record.bytes.length;
+      if (bytes > bytesMax && found.length > 0) break;
+      found.push(record);
+    }
+    return found;
   }
 
   #ports(): Ports {
@@ -292,8 +323,9 @@ export class ScriptedCluster {
           if (this.instantSyncs-- > 0) this.finishSync();
         },
         find: () => this.records[0]?.position,
-        read: (from, _, done) =>
-          this.#deferred.push(() => done(this.records.filter(({ position }) => position >= from))),
+        read: (from, bytesMax, done) => {
+          if (!this.holdsReads) this.#deferred.push(() => done(this.#read(from, bytesMax)));
+        },
         forget: (upTo) =>
           void this.records.splice(
             0,

@@ -1,3 +1,4 @@
+import { readFileSync } from "node:fs";
 import { DEFAULT_LIMITS } from "@quorate/core";
 import { RespClient } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
@@ -29,4 +30,23 @@ it("a replica frees the records of its log after its start", async () => {
   await cluster.stop(0);
   await cluster.start(0);
   expect(((await heapAfterRounds()) - before) / MIB).toBeLessThan(WRITES / 4);
+});
+
+it.runIf(process.platform === "linux")("a start after a kill needs less memory than the log has bytes", async () => {
+  const logMib = 400;
+  const cluster = await startProcessCluster({ durability: "os", flags: ["--absence-log", "1024"] });
+  const peakMib = (): number =>
+    Number(/VmHWM:\s*(\d+)/.exec(readFileSync(`/proc/${cluster.process(0).pid}/status`, "utf8"))![1]) / 1024;
+  const emptyMib = peakMib();
+  const writer = await RespClient.connect(cluster.redisPort(0));
+  // The log keeps all writes for the absent member, however many rounds they take.
+  await cluster.kill(2);
+  for (let mib = 4; mib <= logMib; mib += 4)
+    expect(await writer.run("SET", "key", String(mib).padEnd(4 * MIB))).toBe("OK");
+  await cluster.kill(0);
+  expect(cluster.diskBytes(0, "log-") / MIB).toBeGreaterThan(logMib);
+  await cluster.start(0);
+  expect(peakMib() - emptyMib).toBeLessThan(0.75 * logMib);
+  const reader = await RespClient.connect(cluster.redisPort(0));
+  expect(await reader.run("GETRANGE", "key", "0", "3")).toBe(`"${logMib} "`);
 });

@@ -177,7 +177,7 @@ function memoryBounds({ recorder, round, scenario }: ScenarioRun): Readonly<Reco
   const rounds = 2 * gcDepth + 4 * (checkpointCommits + recorder.heldCommits) + (isServing ? round : 0);
   // A record for each block, and in Byzantine mode one for each proposal and signature.
   const logRecords = 4 * members * rounds + (disk.segmentRecords ?? 1) - 1;
-  return { waitingBytes: waitingBytesMax + payloadBytesMax, logRecords, logReads: members - 1 };
+  return { waitingBytes: waitingBytesMax + payloadBytesMax, logRecords, logReads: members };
 }
 
 function liveness({ healedAt, nemesis, now, recorder, replicas, scenario, submitted }: ScenarioRun) {

@@ -15,6 +15,7 @@ import { forgedUsers } from "./named/forged-users.ts";
 import { fullBlocks, fullBlocksInTurn } from "./named/full-blocks.ts";
 import { hastyChanges } from "./named/hasty-changes.ts";
 import { IDLE } from "./named/idle.ts";
+import { LARGE_LOGS } from "./named/large-logs.ts";
 import { LATE_OWNERS } from "./named/late-owners.ts";
 import { LINKS_AND_CLOCKS } from "./named/links-and-clocks.ts";
 import { LONE_SOURCES } from "./named/lone-sources.ts";
@@ -65,6 +66,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...DISTANT,
   ...PARTIAL_COPIES,
   ...ABSENCES,
+  ...LARGE_LOGS,
   ...TRANSITIONS,
   ...EPOCHS,
   ...REMOVED_KEYS,

@@ -243,22 +243,26 @@ export class SegmentLog {
   }
 
   /** Reads records in order, starting at a sequence number: at least one record if there is one, and then up to `bytesMax`. */
-  async readFrom(sequence: number, bytesMax: number): Promise<readonly LogRecord[]> {
+  async readFrom(sequence: number, bytesMax: number, shared?: Buffer): Promise<readonly LogRecord[]> {
     const segment = this.#segments.find((candidate) => candidate.last >= sequence);
     if (segment === undefined) return [...this.#writing, ...this.#pending].filter((one) => one.sequence >= sequence);
     const from = Math.max(sequence, segment.base + 1);
     let to = from;
     while (to < segment.last && segment.offsetOf(to + 2) - segment.offsetOf(from) <= bytesMax) to += 1;
-    return await segment.records(from, to);
+    return await segment.records(from, to, shared);
   }
 
-  /** Reads all records, in order. */
-  async records(): Promise<LogRecord[]> {
-    const all: LogRecord[] = [];
-    for (;;) {
-      const records = await this.readFrom((all.at(-1)?.sequence ?? 0) + 1, STAGING_BYTES);
-      if (records.length === 0) return all;
-      for (const record of records) all.push(record);
+  /**
+   * Reads all records in order, in small parts, because the log can be larger than the memory. Each part overwrites the bytes of the
+   * previous one, because touching new memory takes longer than the read.
+   */
+  async *parts(): AsyncGenerator<readonly LogRecord[]> {
+    const shared = Buffer.allocUnsafeSlow(STAGING_BYTES);
+    for (let sequence = 1; ;) {
+      const records = await this.readFrom(sequence, STAGING_BYTES, shared);
+      if (records.length === 0) return;
+      sequence = records.at(-1)!.sequence + 1;
+      yield records;
     }
   }
 

@@ -150,10 +150,13 @@ export class Segment {
     return this.#offsets[sequence - this.base - 1] ?? this.end;
   }
 
-  /** Reads a range of records, both ends included. Throws a `StorageError` if one is corrupt. */
-  async records(from: number, to: number): Promise<LogRecord[]> {
+  /**
+   * Reads a range of records, both ends included. Throws a `StorageError` if one is corrupt. With a `shared` buffer, the records
+   * may be views of that buffer instead of copies.
+   */
+  async records(from: number, to: number, shared?: Buffer): Promise<LogRecord[]> {
     const start = this.offsetOf(from);
-    const bytes = await this.#read(start, this.offsetOf(to + 1));
+    const bytes = await this.#read(start, this.offsetOf(to + 1), shared);
     const records: LogRecord[] = [];
     for (let sequence = from; sequence <= to; sequence++) {
       const offset = this.offsetOf(sequence) - start;
@@ -163,7 +166,7 @@ export class Segment {
       if (header === undefined || payload === undefined || header.sequence !== sequence) {
         throw this.corruption(sequence, offset + start);
       }
-      records.push({ sequence, round: header.round, bytes: new Uint8Array(payload) });
+      records.push({ sequence, round: header.round, bytes: shared === undefined ? new Uint8Array(payload) : payload });
     }
     return records;
   }
@@ -226,8 +229,9 @@ export class Segment {
     this.#closeIfUnused();
   }
 
-  #read(from: number, to: number): Promise<Buffer> {
-    const bytes = Buffer.allocUnsafe(to - from);
+  #read(from: number, to: number, shared?: Buffer): Promise<Buffer> {
+    const size = to - from;
+    const bytes = shared !== undefined && size <= shared.length ? shared.subarray(0, size) : Buffer.allocUnsafe(size);
     return this.#reading(async () => bytes.subarray(0, await this.file.read(bytes, from)));
   }
 

@@ -30,7 +30,12 @@ export async function openLog(
   });
 }
 
-export const recordsOf = (log: SegmentLog): Promise<LogRecord[]> => log.records();
+export async function recordsOf(log: SegmentLog): Promise<LogRecord[]> {
+  const records: LogRecord[] = [];
+  for await (const part of log.parts())
+    for (const one of part) records.push({ ...one, bytes: new Uint8Array(one.bytes) });
+  return records;
+}
 
 /** Returns a log record with pseudo-random content that is unique to its sequence number. */
 export function record(sequence: number, length = 40): LogRecord {
