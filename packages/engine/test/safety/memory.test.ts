@@ -46,6 +46,7 @@ describe.each([{ byzantine: false }, { byzantine: true }])("a member with byzant
 
   it("reads no more blocks at a start while the waiting commits fill the memory", () => {
     const cluster = afterWrites(LIMIT);
+    const sizes = cluster.machine.payloads.splice(0).map(({ length }) => length);
     cluster.machine.progress = "waiting";
     restartWithoutState(cluster);
     expect([cluster.head(1), cluster.runtime.status().wait]).toEqual([ROUNDS, "state-flush"]);
@@ -55,6 +56,7 @@ describe.each([{ byzantine: false }, { byzantine: true }])("a member with byzant
     cluster.runtime.stateDurable(0);
     cluster.run(1000);
     expect(digestsOf(cluster)).toEqual(expected());
+    expect(cluster.machine.payloads.map(({ length }) => length)).toEqual(sizes);
   });
 });
 

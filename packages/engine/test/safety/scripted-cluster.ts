@@ -61,6 +61,8 @@ export interface Draft {
 /** A fake state machine that only records the commits that it is given. */
 class Machine {
   readonly commits: Commit[] = [];
+  /** The commands of each applied block. The blocks in `commits` lose theirs when the runtime releases them. */
+  readonly payloads: Uint8Array[] = [];
   nextDeadline = Number.POSITIVE_INFINITY;
   index = 0;
   /** The index of the commit that ends the epoch. */
@@ -76,6 +78,7 @@ class Machine {
   apply(commit: Commit): Progress {
     if (this.progress !== "done") return this.progress;
     this.commits.push(commit);
+    for (const { payload } of commit.blocks) this.payloads.push(payload);
     this.index = commit.index;
     return "done";
   }
