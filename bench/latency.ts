@@ -1,7 +1,7 @@
 // The time from the submission of a command to its reply, in message delays. Simulated: every message takes exactly one delay.
 // docs/reference/measurements.md contains the table.
 import { encodeCommand, encodeUtf8, type FaultBounds } from "@quorate/core";
-import { encodeMessage, FETCH } from "@quorate/engine/internals";
+import { DETOUR, encodeMessage } from "@quorate/engine/internals";
 import { type Adversaries, committeeOf, equalStakes, World } from "@quorate/sim";
 
 /** The random seed of all simulated benchmarks. */
@@ -121,7 +121,7 @@ class Measurement {
     for (const { author, to } of passesOn)
       replicas[adversaries!.members[0]!]!.receive(
         to,
-        encodeMessage({ kind: FETCH, blocks: [{ author, round: 2 ** 30 }] }),
+        encodeMessage({ kind: DETOUR, author, after: 0, upTo: 2 ** 30 }),
       );
     this.#live = honest.slice(0, last === undefined ? undefined : -1).map(({ self }) => self);
     const weak = honest.at(-1)!;

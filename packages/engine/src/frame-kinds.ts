@@ -14,6 +14,7 @@ export const RECOVERY_REQUEST = 8;
 export const RECOVERY = 9;
 export const SIGNATURE = 10;
 export const REFUSAL = 11;
+export const DETOUR = 12;
 
 // Frames between supervisors, which belong to no epoch (`epochs/frames.ts`).
 export const POSITION = 16;

@@ -1,6 +1,7 @@
 import { Reader, Writer } from "@quorate/core";
 import { expect, it } from "vitest";
 import {
+  DETOUR,
   FETCH,
   FRONTIER,
   FRONTIER_REQUEST,
@@ -19,6 +20,7 @@ const MESSAGES: readonly Message[] = [
   {
     kind: HEADS,
     rounds: [3, 0, 70_000],
+    trips: [0, 1, 300],
     wall: 1e12 + 0.5,
     count: 1e12,
     sentAt: 12.25,
@@ -37,6 +39,7 @@ const MESSAGES: readonly Message[] = [
   },
   { kind: WANT, rounds: [1, 2, 3], position: 5, parts: 2 },
   { kind: SYNC_DONE, outcome: MORE, position: 12 },
+  { kind: DETOUR, author: 2, after: 4, upTo: 1028 },
   { kind: FETCH, blocks: [{ round: 4, author: 2 }] },
   { kind: FRONTIER_REQUEST, id: 3 },
   { kind: FRONTIER, id: 3, round: 8 },

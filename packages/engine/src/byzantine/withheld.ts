@@ -1,12 +1,11 @@
 // Byzantine mode: asks in advance for the blocks of authors that withhold them.
 //
 // An author can get a certificate without this member, and keep the proposal or its signature from it. This member then cannot sign
-// the blocks that reference that block, and a fetch in each round would take longer than the round. So it asks all other members to
-// pass on the author's next blocks as soon as they accept them. Such a block arrives with the proposals that reference it.
+// the blocks that reference that block, and a fetch in each round would take longer than the round. So it asks all other members for
+// a detour of the author's next blocks. Such a block arrives with the proposals that reference it.
 import type { AuthorIndex, Round } from "@quorate/core";
 import type { EpochCore } from "../core.ts";
-import { FETCH } from "../frame-kinds.ts";
-import type { Message } from "../messages.ts";
+import type { Detours } from "../sync/detours.ts";
 
 /**
  * The number of rounds for which this member asks the others to forward an author's blocks, the first time that this author
@@ -34,7 +33,7 @@ interface Series {
 
 export class WithheldBlocks {
   readonly #core: EpochCore;
-  readonly #send: (to: AuthorIndex, message: Message) => void;
+  readonly #detours: Detours;
   readonly #series = new Map<AuthorIndex, Series>();
   readonly #missed = new Set<AuthorIndex>();
   /**
@@ -44,9 +43,9 @@ export class WithheldBlocks {
    */
   readonly #unsentIn = new Map<AuthorIndex, Round>();
 
-  constructor(core: EpochCore, send: (to: AuthorIndex, message: Message) => void) {
+  constructor(core: EpochCore, detours: Detours) {
     this.#core = core;
-    this.#send = send;
+    this.#detours = detours;
   }
 
   /**
@@ -55,7 +54,7 @@ export class WithheldBlocks {
    * this member the proposal of that block, or the author's own signature for it.
    */
   missed(author: AuthorIndex, isUnsent: boolean): void {
-    if (author === this.#core.self) return;
+    if (author === this.#core.self || this.#detours.has(author)) return;
     this.#missed.add(author);
     if (isUnsent) this.#unsentIn.set(author, this.#core.own.round);
   }
@@ -109,7 +108,6 @@ export class WithheldBlocks {
     // The author could otherwise deliver each block at the end of the wait, and keep its slots.
     pacemaker.pass(author, upTo);
     trace("blocks-withheld", { member: author, round });
-    for (const [member, isLinked] of pacemaker.linked.entries())
-      if (isLinked && member !== author) this.#send(member, { kind: FETCH, blocks: [{ author, round: upTo }] });
+    this.#detours.askAll(author, upTo);
   }
 }

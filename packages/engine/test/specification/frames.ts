@@ -40,6 +40,7 @@ const MESSAGES: Samples<messages.Message> = {
   HEADS: {
     ...clocks,
     rounds,
+    trips: [0, 1, 200],
     majority: clocks,
     sentAt: 5,
     echo: 4,
@@ -63,6 +64,7 @@ const MESSAGES: Samples<messages.Message> = {
   RECOVERY: { round: 300, rounds },
   SIGNATURE: { digests: new Uint8Array(32), signature },
   REFUSAL: { round: 300 },
+  DETOUR: { author: 2, after: 300, upTo: 1324 },
 };
 
 const proposal = { skips: [{ place: 200, isRest: false }], isForced: false };

@@ -484,8 +484,8 @@ def verify_epoch_certificate(data, genesis, epoch):
 # Messages
 # The frames of the vectors are for three members. Kinds count from 2 and from 16, and n is a varint.
 FRAMES = dict(enumerate([
-    "HEADS rounds n n n n n n n n n flag flag n n sized", "WANT rounds n n", "SYNC_DONE u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
-    "FRONTIER n n", "RECOVERY_REQUEST n", "RECOVERY n rounds", "SIGNATURE sized sized", "REFUSAL n",
+    "HEADS rounds trips n n n n n n n n n flag flag n n sized", "WANT rounds n n", "SYNC_DONE u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
+    "FRONTIER n n", "RECOVERY_REQUEST n", "RECOVERY n rounds", "SIGNATURE sized sized", "REFUSAL n", "DETOUR n n n",
 ], start=2)) | dict(enumerate([
     "POSITION n flag", "EPOCH_CERTIFICATE sized", "EPOCH_SIGNATURE n signature", "FOLLOW n n n n flag",
     "OFFER n list(signed_claim) signed_claim flag flag n", "NO_OFFER n flag n", "PIECE n n flag sized", "ATTEST n n n",
@@ -496,7 +496,7 @@ FRAMES = dict(enumerate([
     "SKIP_STATUS n n list(report)", "SKIP_DECISION n n proposal list(signer)",
 ], start=16))
 TYPES = {
-    "n": "varint", "rounds": "n n n", "ref": "n n", "credit": "flag n", "signer": "n signature",
+    "n": "varint", "rounds": "n n n", "trips": "n n n", "ref": "n n", "credit": "flag n", "signer": "n signature",
     "point": "n ref n n n list(ref) credit credit credit flag n list(n)", "signed_claim": "n n n sized sized list(signer)",
     "place": "sized n", "chunk": "n sized place",
     "skip": "n flag", "proposal": "list(skip) flag", "promise": "n n n list(skip) flag flag flag proposal",

@@ -10,6 +10,7 @@ import {
   encodeFrame,
   encodeMessage,
   encodeSignatures,
+  DETOUR,
   FETCH,
   FIRST_PLACE,
   HEADS,
@@ -208,6 +209,7 @@ export function expensiveRequest({ members }: Committee, round: number, rng: Rng
       return encodeMessage({ kind: WANT, rounds: members.map(() => rng.integer(round + 1)), position: 0, parts: 8 });
     case 2: {
       const name = { round: Math.max(1, round - rng.integer(8)), author: rng.integer(members.length) };
+      if (name.round % 2 === 0) return encodeMessage({ kind: DETOUR, author: name.author, after: 0, upTo: 2 ** 30 });
       return encodeMessage({ kind: FETCH, blocks: new Array(64).fill(name) });
     }
     case 3:

@@ -1,7 +1,7 @@
 // Scenarios that measure the cost of signatures and certificates for a member: in a healthy cluster, when the member is far
 // behind, and when another member withholds its blocks.
 import type { AuthorIndex } from "@quorate/core";
-import { BLOCK_KIND, encodeMessage, FETCH, isProposal, SIGNATURE } from "@quorate/engine/internals";
+import { BLOCK_KIND, DETOUR, encodeMessage, isProposal, SIGNATURE } from "@quorate/engine/internals";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
@@ -84,7 +84,7 @@ const earlyCertificates = defineScenario({
       return from === 3 && isWithheld ? undefined : frame;
     };
     // The runtime of the Byzantine member then passes on each block of member 1.
-    replicas[3]!.receive(0, encodeMessage({ kind: FETCH, blocks: [{ author: 1, round: 2 ** 30 }] }));
+    replicas[3]!.receive(0, encodeMessage({ kind: DETOUR, author: 1, after: 0, upTo: 2 ** 30 }));
     run.after(2_000, keepWriting(run, [0, 1, 2]));
     run.after(2_000, () => run.note("rounds", undecidedRoundOf(run, 1)));
   },
