@@ -1,5 +1,6 @@
 // What `in-one-piece.ts` bundles. The canaries are part of it, because they replace methods of the bundled classes.
 import type { Canary } from "./canary.ts";
+import { DETOUR_CANARIES } from "./detour-canaries.ts";
 import { ENGINE_CANARIES } from "./engine-canaries.ts";
 import { EPOCH_CANARIES } from "./epoch-canaries.ts";
 import { GUARD_CANARIES } from "./guard-canaries.ts";
@@ -24,6 +25,7 @@ export const CANARIES: readonly Canary[] = [
   ...RECOVERY_CANARIES,
   ...RIDER_CANARIES,
   ...WINDOW_CANARIES,
+  ...DETOUR_CANARIES,
   ...LEVEL_CANARIES,
   ...SKIP_CANARIES,
   ...MACHINE_CANARIES,

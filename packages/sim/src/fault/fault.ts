@@ -13,6 +13,11 @@ export const OBSERVER_CHANGES = ["observe", "feed", "feed", "unobserve"] as cons
 export type Fault =
   /** Partitions the network. Members of different groups cannot reach each other. Members in no group reach all others. */
   | { readonly verb: "partition"; readonly groups: readonly (readonly AuthorIndex[])[] }
+  /**
+   * Cuts the link between two members for good, unless the cluster would then lack a quorum at one of its ends. If `isOneWay` is
+   * true, only the frames from the first end to the second are lost at first.
+   */
+  | { readonly verb: "cut"; readonly ends: readonly [AuthorIndex, AuthorIndex]; readonly isOneWay: boolean }
   /** Ends all partitions. */
   | { readonly verb: "heal" }
   /**
@@ -114,6 +119,7 @@ export function shiftFault(fault: Fault, by: number, members: number): Fault {
   const shift = (member: AuthorIndex): AuthorIndex => (member + by) % members;
   if ("member" in fault) return { ...fault, member: shift(fault.member) };
   if ("from" in fault) return { ...fault, from: fault.from.map(shift) };
+  if ("ends" in fault) return { ...fault, ends: [shift(fault.ends[0]), shift(fault.ends[1])] };
   return "groups" in fault ? { ...fault, groups: fault.groups.map((group) => group.map(shift)) } : fault;
 }
 

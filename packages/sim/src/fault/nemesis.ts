@@ -38,6 +38,8 @@ export class Nemesis {
    */
   readonly #late = new Set<AuthorIndex>();
   readonly #retired = new Set<AuthorIndex>();
+  /** The links that are cut for good. */
+  readonly #cuts: (readonly [AuthorIndex, AuthorIndex])[] = [];
   #aims: { readonly event: TraceEvent; readonly faults: readonly TimedFault[]; left: number }[] = [];
   #hasEnded = false;
   /**
@@ -189,6 +191,13 @@ export class Nemesis {
       case "partition": {
         const group = (member: AuthorIndex): number => fault.groups.findIndex((members) => members.includes(member));
         return changed(this.#block((a, b) => group(a) >= 0 && group(b) >= 0 && group(a) !== group(b), true));
+      }
+      case "cut": {
+        const cuts = [...this.#cuts, fault.ends];
+        const isTolerated = this.operator.committees.every((each) => this.#tolerates(each, this.#lasting, cuts));
+        if (!isTolerated || !network.cut(...fault.ends, fault.isOneWay)) return undefined;
+        this.#cuts.push(fault.ends);
+        return verb;
       }
       case "aim":
         this.#aims.push({ event: fault.event, faults: fault.faults, left: fault.times });
@@ -346,7 +355,14 @@ export class Nemesis {
     return [...this.#incomplete, ...this.#gone, ...this.#turned];
   }
 
-  #tolerates(committee: Composition, faulty: readonly AuthorIndex[]): boolean {
+  /** A member needs its own links to a quorum. So for each end of a cut link, the other end counts as faulty. */
+  #tolerates(committee: Composition, faulty: readonly AuthorIndex[], cuts = this.#cuts): boolean {
+    const cutOffFrom = (end: AuthorIndex) => cuts.flatMap(([a, b]) => (a === end ? b : b === end ? a : []));
+    const views = [faulty, ...cuts.flat().map((end) => [...faulty, ...cutOffFrom(end)])];
+    return views.every((missing) => this.#isWithinBounds(committee, missing));
+  }
+
+  #isWithinBounds(committee: Composition, faulty: readonly AuthorIndex[]): boolean {
     const { byzantine, crash } = committee.fault;
     const unused = Math.max(0, byzantine - stakeOf(committee, this.#world.coalition.members));
     return stakeOf(committee, faulty) <= crash + unused;

@@ -11,7 +11,7 @@ import type { Rng } from "../rng.ts";
  */
 type Strike = Exclude<
   FaultVerb,
-  "heal" | "release" | "restart" | "resume" | "truncate" | "outlast" | "reboot" | "change" | "window"
+  "heal" | "release" | "restart" | "resume" | "truncate" | "outlast" | "reboot" | "change" | "window" | "cut"
 >;
 
 export const STRIKES: readonly Strike[] = [

@@ -6,6 +6,7 @@ import { ABSENCES } from "./named/absences.ts";
 import { ATTACKS } from "./named/attacks.ts";
 import { BYZANTINE } from "./named/byzantine.ts";
 import { CERTIFICATES } from "./named/certificates.ts";
+import { DEAD_LINKS } from "./named/dead-links.ts";
 import { DISTANT } from "./named/distant.ts";
 import { DURABILITY } from "./named/durability.ts";
 import { EPOCHS } from "./named/epochs.ts";
@@ -39,6 +40,7 @@ import { PATCHES } from "./patches.ts";
 import { randomDistanceScenario } from "./random-distances.ts";
 import { randomForgeryScenario } from "./random-forgeries.ts";
 import { randomIncidentScenario } from "./random-incidents.ts";
+import { randomLinkScenario } from "./random-links.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import { randomOutageScenario } from "./random-outages.ts";
 import { randomRiderScenario } from "./random-riders.ts";
@@ -59,6 +61,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...IDLE,
   ...EXPIRY,
   ...LINKS_AND_CLOCKS,
+  ...DEAD_LINKS,
   ...DURABILITY,
   ...RIDERS,
   ...WINDOWS,
@@ -155,6 +158,7 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
     about: "one of the other kinds in crash mode, with a window of open rounds that changes",
     create: randomWindowScenario,
   },
+  { name: "links", about: "one of the other kinds, in which single links fail for good", create: randomLinkScenario },
 ];
 
 export function findScenario(name: string, seed: number | string, options: RandomOptions = {}): Scenario | undefined {

@@ -51,6 +51,8 @@ interface Link {
   readonly ends: readonly [AuthorIndex, AuthorIndex];
   isUp: boolean;
   isBlocked: boolean;
+  /** The end whose frames a cut has stopped first. A link that is cut never comes up again. */
+  cutFrom: AuthorIndex | undefined;
   /** The earliest time at which the link can come up again after a break. */
   readyAt: Millis;
   /** A counter that increases whenever the link goes down. A frame that was sent under an earlier value is dropped on arrival. */
@@ -108,6 +110,7 @@ export class Network {
         ends: [a, b] as const,
         isUp: false,
         isBlocked: false,
+        cutFrom: undefined,
         readyAt: 0,
         generation: 0,
         arrivals: new Map(),
@@ -154,6 +157,24 @@ export class Network {
   }
 
   /**
+   * Cuts a link for good. If `isOneWay` is true, the frames of `to` still arrive until `to` notices the silence and closes the link,
+   * and `from` notices that later still. Returns false if the link was cut before.
+   */
+  cut(from: AuthorIndex, to: AuthorIndex, isOneWay: boolean): boolean {
+    const link = this.#linkOf(from, to);
+    if (link.cutFrom !== undefined) return false;
+    link.cutFrom = from;
+    if (!isOneWay) this.#break(link, true);
+    else
+      this.#events.after(this.#drawNoticeMs(), () => {
+        if (!link.isUp) return;
+        this.#break(link, true);
+        this.#endpoints[to]!.linkDown(from);
+      });
+    return true;
+  }
+
+  /**
    * Holds back all frames that a member sends, until `release` is called. The links stay up, so no member sees a failure. Returns
    * false if the member's frames are already held.
    */
@@ -178,7 +199,7 @@ export class Network {
     this.#factors.set(member, factor);
   }
 
-  /** Ends all faults. */
+  /** Ends all faults, except for cuts. */
   heal(): void {
     this.loss = 0;
     this.#factors.clear();
@@ -232,7 +253,8 @@ export class Network {
 
   #arrive(link: Link, from: AuthorIndex, { channel, frame, generation, to }: HeldFrame): void {
     const endpoint = this.#endpoints[to]!;
-    const arrived = link.generation === generation && endpoint.isUp ? this.tamper(frame, from, to) : undefined;
+    const isCarried = link.generation === generation && link.cutFrom !== from;
+    const arrived = isCarried && endpoint.isUp ? this.tamper(frame, from, to) : undefined;
     if (arrived !== undefined) endpoint.receive(from, arrived, channel);
   }
 
@@ -244,6 +266,7 @@ export class Network {
       const second = this.#endpoints[b]!;
       // After a break, the link must not come up before its ends have noticed that it was down.
       if (link.generation !== generation || link.isUp || link.isBlocked || !first.isUp || !second.isUp) return;
+      if (link.cutFrom !== undefined) return;
       link.isUp = true;
       link.arrivals.clear();
       link.queues.clear();
@@ -252,11 +275,15 @@ export class Network {
     });
   }
 
+  #drawNoticeMs(): Millis {
+    const [least, most] = this.#noticeMs;
+    return least + this.#rng.next() * (most - least);
+  }
+
   #break(link: Link, silently: boolean): void {
     if (!link.isUp) return;
     const [a, b] = link.ends;
-    const [least, most] = this.#noticeMs;
-    const noticeMs = silently ? least + this.#rng.next() * (most - least) : this.#delay(a, b);
+    const noticeMs = silently ? this.#drawNoticeMs() : this.#delay(a, b);
     link.isUp = false;
     link.generation += 1;
     link.readyAt = this.#events.now + noticeMs;

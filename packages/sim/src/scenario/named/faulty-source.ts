@@ -68,6 +68,7 @@ export function supplySnapshots(run: ScenarioRun, supply: Supply): () => void {
       encodeMessage({
         kind: HEADS,
         rounds,
+        trips: rounds.map(() => 0),
         ...times,
         counters: {
           appliedIndex: 0,
