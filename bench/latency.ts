@@ -119,10 +119,7 @@ class Measurement {
         from === adversaries?.members[0] && withholds(frame, to) ? undefined : frame;
     events.runUntil(SETTLE_MS);
     for (const { author, to } of passesOn)
-      replicas[adversaries!.members[0]!]!.receive(
-        to,
-        encodeMessage({ kind: DETOUR, author, after: 0, upTo: 2 ** 30 }),
-      );
+      replicas[adversaries!.members[0]!]!.receive(to, encodeMessage({ kind: DETOUR, author, after: 0, upTo: 2 ** 30 }));
     this.#live = honest.slice(0, last === undefined ? undefined : -1).map(({ self }) => self);
     const weak = honest.at(-1)!;
     if (last === "slow disk") weak.disk.model = { syncMs: SLOW_SYNC * DELAY_MS, syncTailMs: 0, flushEveryMs: 50 };

@@ -159,6 +159,18 @@ tests:
         expr: *firing
         exp_samples:
           - { labels: '{alertname="QuorateNoFurtherFailureTolerated"}', value: 1 }
+  - name: a link is dead for a moment, and then for good
+    interval: 1m
+    input_series:
+      - { series: 'quorate_peer_link_dead{job="quorate", instance="a", peer="b"}', values: "0 1 0 1 1 1 1" }
+      - { series: 'quorate_peer_link_dead{job="quorate", instance="a", peer="c"}', values: "0x6" }
+    promql_expr_test:
+      - { eval_time: 1m, expr: *firing, exp_samples: [] }
+      - { eval_time: 4m, expr: *firing, exp_samples: [] }
+      - eval_time: 6m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="QuorateLinkDead"}', value: 1 }
   - name: a key is used twice
     interval: 1m
     input_series:

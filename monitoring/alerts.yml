@@ -45,6 +45,14 @@ groups:
           summary: "{{ $labels.job }} stops if one more replica fails"
           description: Start the replicas that are down.
           repair: docs/repair.md#repair
+      - alert: QuorateLinkDead
+        expr: quorate_peer_link_dead == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has no link to {{ $labels.peer }}, although both run"
+          description: Other members forward their blocks, but both ends tolerate one failure less. Check the network between them.
+          repair: docs/repair.md#a-link-is-dead
       - alert: QuorateDiskNearlyFull
         expr: quorate_disk_pressure{level="none"} == 0
         labels: { severity: critical }

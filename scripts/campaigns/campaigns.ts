@@ -8,6 +8,7 @@ import {
   randomFatalScenario,
   randomForgeryScenario,
   randomIncidentScenario,
+  randomLinkScenario,
   randomMachineScenario,
   randomMemberScenario,
   randomOutageScenario,
@@ -199,6 +200,14 @@ export const windows: Campaign = {
   to: 1_000,
   size: 50,
   run: (from, to) => runSeeds(from, to, randomWindowScenario),
+  report: reportSeeds,
+};
+
+export const links: Campaign = {
+  about: "the other kinds, in which single links fail for good",
+  to: 1_000,
+  size: 50,
+  run: (from, to) => runSeeds(from, to, randomLinkScenario),
   report: reportSeeds,
 };
 

@@ -76,7 +76,8 @@ it("a member counts as behind when the other member no longer has the missing bl
     1,
     encodeMessage({
       kind: HEADS,
-      rounds: [0, 5000, 5000], trips: [0, 0, 0],
+      rounds: [0, 5000, 5000],
+      trips: [0, 0, 0],
       ...times,
       counters: {
         appliedIndex: 0,
@@ -207,7 +208,8 @@ it("a member that begins a recovery while its next block waits for commands take
     1,
     encodeMessage({
       kind: HEADS,
-      rounds: [9, 1, 0], trips: [0, 0, 0],
+      rounds: [9, 1, 0],
+      trips: [0, 0, 0],
       ...times,
       counters: {
         appliedIndex: 0,
@@ -246,7 +248,8 @@ it("a member that is behind asks another source if the first one never ends its 
   const times = { wall: 1000, count: 0, majority: { wall: 0, count: 0 }, sentAt: 1, echo: 1, heldMs: 0 };
   const heads = encodeMessage({
     kind: HEADS,
-    rounds: [0, 9, 9], trips: [0, 0, 0],
+    rounds: [0, 9, 9],
+    trips: [0, 0, 0],
     ...times,
     counters: {
       appliedIndex: 0,

@@ -23,6 +23,9 @@ export function statusReport({ members = [], count = 5, ...rest }: Changes = {})
       isIgnored: false,
       hasOtherState: false,
       equivocations: 0,
+      deadLinks: [],
+      detourBlocks: 0,
+      forwardedBytes: 0,
     };
     return { name: "abcdefghi"[index]!, index, number: index, ...plain, ...members[index] };
   });

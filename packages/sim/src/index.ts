@@ -89,6 +89,7 @@ export { crashDuringHandover } from "./scenario/named/epochs.ts";
 export { randomDistanceScenario } from "./scenario/random-distances.ts";
 export { fuzzFrames, randomForgeryScenario } from "./scenario/random-forgeries.ts";
 export { randomIncidentScenario } from "./scenario/random-incidents.ts";
+export { randomLinkScenario } from "./scenario/random-links.ts";
 export { randomMemberScenario } from "./scenario/random-members.ts";
 export { randomOutageScenario } from "./scenario/random-outages.ts";
 export { randomRiderScenario } from "./scenario/random-riders.ts";

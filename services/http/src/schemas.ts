@@ -314,6 +314,9 @@ const member = z.strictObject({
   isIgnored: z.boolean(),
   hasOtherState: z.boolean(),
   equivocations: whole,
+  deadLinks: z.array(z.string()).readonly(),
+  detourBlocks: whole,
+  forwardedBytes: whole,
   transfer: transferReport.optional(),
 });
 

@@ -239,6 +239,12 @@ export interface MemberReport {
    * replica had already signed for the same author and round.
    */
   readonly equivocations: number;
+  /** The names of the members that run, but have had no link to this member for some seconds. */
+  readonly deadLinks: readonly string[];
+  /** The number of this member's blocks that first reached the reporting replica on a detour, in this epoch. */
+  readonly detourBlocks: number;
+  /** The size of the blocks of other members that the reporting replica has forwarded to this member, in this epoch. */
+  readonly forwardedBytes: number;
 }
 
 /** The status of a replica that is not a member, such as a learner, a spare or a removed member. */
@@ -716,6 +722,7 @@ export type DiagnosticKind =
   | "false-signature"
   | "member-behind"
   | "slow-link"
+  | "dead-link"
   | "late-blocks"
   | "other-window"
   | "clock-offset"

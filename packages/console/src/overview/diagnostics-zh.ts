@@ -38,6 +38,10 @@ export function inChinese({ amount = 0, kind, members = [], wait }: Diagnostic, 
       `到 ${names} 的往返时间为 ${amount} 毫秒，远高于其他成员`,
       `如果 ${names} 距离较远，则无需处理；否则请检查它的负载和网络`,
     ],
+    "dead-link": [
+      `${members.join(" 与 ")} 都在运行，但它们之间的连接已断开`,
+      `检查 ${members.join(" 与 ")} 之间两个方向的路由和防火墙，以及日志中被拒绝的连接`,
+    ],
     "late-blocks": [
       `${names} 的区块曾经迟到，因此提交不再等待它们`,
       `如果 ${names} 之前停止过，则无需处理；否则请检查它的磁盘、负载和网络`,

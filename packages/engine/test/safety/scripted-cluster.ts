@@ -244,10 +244,14 @@ export class ScriptedCluster {
     return this.runtime.status().members[author]!.round;
   }
 
-  /** The messages of this kind that member 0 has sent since its start. */
-  messages<Kind extends Message["kind"]>(kind: Kind): Extract<Message, { kind: Kind }>[] {
-    const frames = this.#sent.filter(({ frame }) => frame[0] === kind);
+  /** The messages of this kind that member 0 has sent since its start, to all members or to one. */
+  messages<Kind extends Message["kind"]>(kind: Kind, member?: AuthorIndex): Extract<Message, { kind: Kind }>[] {
+    const frames = this.#sent.filter(({ frame, to }) => frame[0] === kind && to === (member ?? to));
     return frames.map(({ frame }) => decodeMessage(frame, this.committee.members.length) as never);
+  }
+
+  framesTo(member: AuthorIndex): readonly Uint8Array[] {
+    return this.#sent.filter(({ to }) => to === member).map(({ frame }) => frame);
   }
 
   /** The blocks that member 0 has made and sent to member 1 since its start, one for each round. */

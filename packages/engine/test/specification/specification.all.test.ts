@@ -34,7 +34,7 @@ it("the engine gives the published vectors", async () => {
 describe.runIf(hasPython)("the reader in Python", () => {
   it("agrees with the published vectors, and notices a changed commit", () => {
     const vectors = JSON.parse(readFileSync(VECTORS, "utf8"));
-    expect(read(vectors)).toMatch(/^ok: 5 graphs, \d+ commits, \d+ refusals, 35 frames$/);
+    expect(read(vectors)).toMatch(/^ok: 5 graphs, \d+ commits, \d+ refusals, 36 frames$/);
     vectors.graphs[0].commits.pop();
     expect(read(vectors)).toMatch(/^graph 0: /);
   });

@@ -56,7 +56,7 @@ Exit codes:
     storage { logBytes, flushedIndex, pressure, encryption { key, remaining } },
     servers: [{ name, address, connections }],
     members: [{ name, index, stake, self, up, recovers, round, silentMs, rttMs, clockOffsetMs,
-      ownsSlots, isIgnored, hasOtherState, equivocations }],
+      ownsSlots, isIgnored, hasOtherState, equivocations, deadLinks, detourBlocks, forwardedBytes }],
     observers, feeders: [{ name, number, self, up }], ageMs }
 
 Examples:

@@ -58,6 +58,9 @@ export function statusOf({ committee, isStopped, silentMs, status }: Standing): 
       isIgnored: member.isIgnored,
       hasOtherState: member.hasOtherState,
       equivocations: member.equivocations,
+      deadLinks: member.deadLinks.map((other) => committee.members[other]!.name),
+      detourBlocks: member.detourBlocks,
+      forwardedBytes: member.forwardedBytes,
     })),
   };
 }

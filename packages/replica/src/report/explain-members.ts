@@ -1,4 +1,4 @@
-// Diagnostics about the other members: those that are missing, behind, slow or Byzantine, or whose clocks differ.
+// Diagnostics about the other members: those that are missing, behind, slow or Byzantine, whose links are dead, or whose clocks differ.
 import type { Diagnostic, MemberReport, StatusReport } from "@quorate/client/api";
 import { type StakeWords, stakeWords } from "@quorate/core";
 import { stretchOf } from "@quorate/engine";
@@ -15,6 +15,7 @@ const SLOW_RTT_FACTOR = 4;
 export function findInMembers(input: ExplainInput): readonly Diagnostic[] {
   return [
     ...explainQuorum(input),
+    ...explainDeadLinks(input),
     ...explainByzantine(input),
     ...explainPace(input),
     ...explainSlots(input),
@@ -30,7 +31,6 @@ export function downMembers(members: readonly MemberReport[]): readonly MemberRe
 function explainQuorum({ stalledMs = 0, status, since, linkProblems = {} }: ExplainInput): readonly Diagnostic[] {
   const { members, quorum, replica } = status;
   const down = downMembers(members);
-  const names = down.map(({ name }) => name);
   const longestSilenceMs = down.length === 0 ? undefined : Math.max(...down.map(({ silentMs }) => silentMs));
   const words = stakeWords(members);
   const { atLeast, atMost, print } = words;
@@ -43,13 +43,16 @@ function explainQuorum({ stalledMs = 0, status, since, linkProblems = {} }: Expl
         severity: "critical",
         what: `no quorum: ${replica.name} reaches ${print(atMost(quorum.reachable))} of the ${atLeast(quorum.needed)} needed; ${describeDown(down, status, linkProblems)}`,
         rule,
-        members: names,
+        members: down.map(({ name }) => name),
         ...(forMs === undefined ? {} : { forMs }),
         todo: `${startEnough(down, quorum.needed - quorum.reachable)}; if they run, check the network between them and ${replica.name}, and their logs for refused connections`,
       },
     ];
   }
-  if (down.length === 0) return [];
+  // A member behind a dead link runs, and has its own diagnostic.
+  const absent = down.filter(({ deadLinks }) => !deadLinks.includes(replica.name));
+  if (absent.length === 0) return [];
+  const absentNames = absent.map(({ name }) => name);
   const spare = atMost(quorum.reachable - quorum.needed);
   const mayFail = members.some(({ self, stake, up }) => (self || up) && stake <= quorum.reachable - quorum.needed);
   const margin = mayFail ? `${print(spare)} more may fail` : "no further member may fail";
@@ -58,13 +61,33 @@ function explainQuorum({ stalledMs = 0, status, since, linkProblems = {} }: Expl
     {
       kind: "members-down",
       severity: "warning",
-      what: `${describeDown(down, status, linkProblems)}; ${outlook}`,
+      what: `${describeDown(absent, status, linkProblems)}; ${outlook}`,
       rule,
-      members: names,
-      ...(longestSilenceMs === undefined ? {} : { forMs: longestSilenceMs }),
-      todo: `start ${join(names)} again, or check the network to ${down.length === 1 ? "it" : "them"}; to run with fewer members, use quorate member remove`,
+      members: absentNames,
+      forMs: Math.max(...absent.map(({ silentMs }) => silentMs)),
+      todo: `start ${join(absentNames)} again, or check the network to ${absent.length === 1 ? "it" : "them"}; to run with fewer members, use quorate member remove`,
     },
   ];
+}
+
+function explainDeadLinks({ linkProblems = {}, status }: ExplainInput): readonly Diagnostic[] {
+  const { members, replica } = status;
+  return members.flatMap(({ deadLinks, name }) =>
+    deadLinks
+      .filter((other) => name < other)
+      .map((other): Diagnostic => {
+        const ends = [name, other];
+        const problem = ends.includes(replica.name) ? (linkProblems[name] ?? linkProblems[other]) : undefined;
+        return {
+          kind: "dead-link",
+          severity: "warning",
+          members: ends,
+          what: `the link between ${name} and ${other} is dead, although both run${problem === undefined ? "" : ` (${problem})`}`,
+          rule: "other members forward the blocks of both ends, but each end needs its own links to a quorum, and so tolerates one failure less",
+          todo: `check the routes and firewalls between ${name} and ${other} in both directions, and their logs for refused connections`,
+        };
+      }),
+  );
 }
 
 function explainByzantine({ status }: ExplainInput): readonly Diagnostic[] {

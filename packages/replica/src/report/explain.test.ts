@@ -310,6 +310,20 @@ describe("explainReport", () => {
     expect(recoverable?.todo).toBe("wait until it has recovered");
   });
 
+  it("names both ends of a dead link once, and does not advise to start a member that runs", () => {
+    const own = [{ deadLinks: ["b"] }, { ...down(9000), deadLinks: ["a"] }, {}];
+    const foreign = [{}, { deadLinks: ["c"] }, { deadLinks: ["b"] }];
+    const texts = [own, foreign].map((members) =>
+      explainReport({ status: status({ members }), linkProblems: { b: "timed out" } }).diagnostics.map(
+        ({ what }) => what,
+      ),
+    );
+    expect(texts).toEqual([
+      ["the link between a and b is dead, although both run (timed out)"],
+      ["the link between b and c is dead, although both run"],
+    ]);
+  });
+
   it("warns about members that equivocate or send false signatures", () => {
     const members = [{}, { equivocations: 1 }, { isIgnored: true }];
     const { diagnostics } = explainReport({ status: status({ members }) });

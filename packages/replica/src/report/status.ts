@@ -44,6 +44,9 @@ const NO_MEMBER: ConsensusStatus["members"][number] = {
   isIgnored: false,
   hasOtherState: false,
   equivocations: 0,
+  deadLinks: [],
+  detourBlocks: 0,
+  forwardedBytes: 0,
 };
 
 export function statusReport(options: StatusOptions): StatusReport {

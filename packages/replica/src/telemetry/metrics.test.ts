@@ -13,7 +13,11 @@ const hasPromtool = spawnSync("promtool", ["--version"]).status === 0;
 
 const MEMBERS = ["a", "b", "c", "d", "e"];
 const STATUS = statusReport({
-  members: [{}, { clockOffsetMs: -250, equivocations: 2, ownsSlots: false }, { up: false, silentMs: 1_500 }],
+  members: [
+    {},
+    { clockOffsetMs: -250, equivocations: 2, ownsSlots: false, forwardedBytes: 900 },
+    { deadLinks: ["a"], detourBlocks: 7, up: false, silentMs: 1_500 },
+  ],
   servers: [{ name: "redis", address: "127.0.0.1:7001", connections: 3 }],
 });
 
@@ -164,6 +168,10 @@ describe("createMetrics", () => {
     expect(value(first, 'quorate_peer_silent_seconds{peer="c"}')).toBe(1.5);
     expect(value(first, 'quorate_peer_clock_offset_seconds{peer="b"}')).toBe(-0.25);
     expect(value(first, 'quorate_peer_equivocations_total{peer="b"}')).toBe(2);
+    expect(value(first, 'quorate_peer_link_dead{peer="b"}')).toBe(0);
+    expect(value(first, 'quorate_peer_link_dead{peer="c"}')).toBe(1);
+    expect(value(first, 'quorate_peer_detour_blocks_total{peer="c"}')).toBe(7);
+    expect(value(first, 'quorate_peer_forwarded_bytes_total{peer="b"}')).toBe(900);
     expect(value(first, 'quorate_peer_owns_slots{peer="b"}')).toBe(0);
     expect(value(first, 'quorate_client_connections{server="redis"}')).toBe(3);
     expect(value(first, "quorate_store_bytes")).toBe(4_096);

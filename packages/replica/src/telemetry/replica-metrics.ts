@@ -389,6 +389,23 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
     ofPeers(({ equivocations }) => equivocations),
     ["peer"],
   );
+  peerGauge(
+    "peer_link_dead",
+    "1 if other members reach the member, but this replica does not. Its blocks then take a detour.",
+    ({ deadLinks }) => Number(deadLinks.includes(status().replica.name)),
+  );
+  counterOf(
+    "peer_detour_blocks_total",
+    "Blocks of the member that a detour through another member has delivered first.",
+    ofPeers(({ detourBlocks }) => detourBlocks),
+    ["peer"],
+  );
+  counterOf(
+    "peer_forwarded_bytes_total",
+    "Bytes of the copies of other members' blocks that this replica has forwarded to the member.",
+    ofPeers(({ forwardedBytes }) => forwardedBytes),
+    ["peer"],
+  );
 }
 
 /** Registers the metrics of the links to other replicas. `facts` returns undefined while no transport is open. */

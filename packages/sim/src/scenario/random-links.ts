@@ -26,10 +26,22 @@ const KINDS = [
   [randomWindowScenario, [...EPOCH_CHANGE, ...CATCH_UP]],
 ] as const;
 
+/** The options can ask for a cluster that never has room for a dead link. */
+const DRAWS_MAX = 50;
+
+/** Whether the cluster tolerates a dead link beside its Byzantine members. */
+function hasRoom({ adversaries, fault, stakes }: Scenario): boolean {
+  const used = adversaries.members.reduce((sum, member) => sum + (stakes[member] ?? 0), 0);
+  return fault.crash + fault.byzantine - used >= Math.min(...stakes);
+}
+
 export function randomLinkScenario(seed: number | string, options: RandomOptions = {}): Scenario {
   const rng = createRng(seed).fork("links");
   const [create, events] = rng.pick(KINDS);
-  const drawn = create(seed, options);
+  let drawn = create(seed, options);
+  const isByzantine = drawn.fault.byzantine > 0;
+  const fits = (scenario: Scenario) => hasRoom(scenario) && scenario.fault.byzantine > 0 === isByzantine;
+  for (let attempt = 0; attempt < DRAWS_MAX && !fits(drawn); attempt++) drawn = create(`${seed} ${attempt}`, options);
   const members = drawn.stakes.length;
   const cutAt = (member: number): Fault => {
     const other = (member + 1 + rng.integer(members - 1)) % members;

@@ -140,9 +140,13 @@ export const DEAD_LINKS: readonly Scenario[] = [
     member,
     power: true,
   })),
-  failedForwarder("forwarder-freezes", "another member takes over from one that keeps its links, but is frozen", (member) => ({
-    verb: "pause",
-    member,
-  })),
+  failedForwarder(
+    "forwarder-freezes",
+    "another member takes over from one that keeps its links, but is frozen",
+    (member) => ({
+      verb: "pause",
+      member,
+    }),
+  ),
   deadMember,
 ];
