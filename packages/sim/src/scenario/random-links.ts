@@ -29,8 +29,9 @@ const KINDS = [
 /** The options can ask for a cluster that never has room for a dead link. */
 const DRAWS_MAX = 50;
 
-/** Whether the cluster tolerates a dead link beside its Byzantine members. */
-function hasRoom({ adversaries, fault, stakes }: Scenario): boolean {
+/** Whether the cluster tolerates a dead link beside its Byzantine members. A skip of fatal work needs all links. */
+function hasRoom({ adversaries, fault, stakes, survivesFatalWork }: Scenario): boolean {
+  if (survivesFatalWork === true) return false;
   const used = adversaries.members.reduce((sum, member) => sum + (stakes[member] ?? 0), 0);
   return fault.crash + fault.byzantine - used >= Math.min(...stakes);
 }
