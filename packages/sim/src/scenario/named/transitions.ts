@@ -1,5 +1,6 @@
 // Scenarios with faults in the middle of a recovery, a snapshot transfer or the withdrawal of a proposal. All members are honest.
 import type { AuthorIndex } from "@quorate/core";
+import { DETOUR } from "@quorate/engine/internals";
 import type { TimedFault } from "../../fault/fault.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
@@ -108,6 +109,8 @@ function movingPartition(
     workload: NO_CLIENTS,
     chaosMs: [6_000, 6_000],
     script: (run) => {
+      // A detour would give C the blocks of A that it must lack.
+      run.world.network.tamper = (frame) => (frame[0] === DETOUR ? undefined : frame);
       const stop = keepWriting(run, [A, A, B]);
       const comeBack = () => {
         const { restores } = run.recorder;
