@@ -1,6 +1,7 @@
 // Blocks that only the block log has: they give the same commits, survive a snapshot, and keep the memory within its limit.
 import { describe, expect, it } from "vitest";
 import { FoundBlocks } from "../../src/apply/found-blocks.ts";
+import { READ_BYTES } from "../../src/apply/stored-blocks.ts";
 import { Block } from "../../src/dag/block.ts";
 import { Dag } from "../../src/dag/dag.ts";
 import { BLOCK_KIND, SYNC_DONE, WANT } from "../../src/frame-kinds.ts";
@@ -95,6 +96,14 @@ describe("a member", () => {
       for (const author of parents) cluster.sendBlock(author, round, round === 1 ? LARGE : { ...LARGE, parents });
     expect(cluster.machine.index).toBeGreaterThan(ROUNDS);
     expect(memoryOf(cluster)).toBeLessThanOrEqual(LIMIT);
+  });
+
+  it("takes no further blocks while its committer is far behind with reading them back", () => {
+    const cluster = new ScriptedCluster({ tuning: { blockBytesMax: 0 } });
+    cluster.holdsReads = true;
+    cluster.sendRounds(1, ROUNDS, LARGE);
+    const taken = cluster.records.filter(({ bytes }) => bytes.length > BLOCK_BYTES);
+    expect(taken.length * BLOCK_BYTES).toBeLessThanOrEqual(READ_BYTES + BLOCK_BYTES);
   });
 
   it("deletes no record while its start still reads the block log", () => {
