@@ -75,6 +75,14 @@ describe("a forwarder", () => {
     expect(copiesFor(cluster, 2).map((frame) => [frame[2], frame[8]])).toEqual([2, 3, 4].map((round) => [1, round]));
   });
 
+  it("sends a receiver that is behind only the newest blocks, because more could overflow the queue of their link", () => {
+    const cluster = new ScriptedCluster({ tuning: { bulkBytesMax: 1 } });
+    cluster.sendRounds(1, 6);
+    cluster.send(2, { kind: DETOUR, author: 1, after: 0, upTo: 100 });
+    cluster.sendRounds(7, 8);
+    expect(copiesFor(cluster, 2).map((frame) => frame[8])).toEqual([6, 7, 8]);
+  });
+
   it("forgets a detour with the link of its receiver", () => {
     const cluster = new ScriptedCluster();
     cluster.send(2, { kind: DETOUR, author: 1, after: 0, upTo: 100 });
