@@ -101,7 +101,7 @@ export class Detours {
   askAll(author: AuthorIndex, upTo: Round): void {
     this.#allAskedUpTo[author] = upTo;
     const others = [...this.#core.committee.members.keys()].filter((member) => member !== author);
-    this.#request(others, author, upTo);
+    this.#request(others, author);
   }
 
   /** Call this when a new, valid block has arrived from another member than its own. */
@@ -177,30 +177,37 @@ export class Detours {
     const { dag, trace } = this.#core;
     const detour = this.#detours.get(author) ?? { since: now, forwarders, heldUntil: now, upTo: 0, lateAt: new Map() };
     const former = detour.forwarders.filter((member) => !forwarders.includes(member));
-    this.#request(former, author, 0);
     this.#detours.set(author, detour);
     detour.forwarders = forwarders;
     detour.heldUntil = now + HOLD_MS;
+    this.#request(former, author);
     this.#renew(author, detour, dag.top);
     trace("detour-chosen", { member: author, forwarders: forwarders.join() });
   }
 
   #renew(author: AuthorIndex, detour: Detour, round: Round): void {
     detour.upTo = round + REQUEST_ROUNDS;
-    this.#request(detour.forwarders, author, detour.upTo);
+    this.#request(detour.forwarders, author);
   }
 
   #end(author: AuthorIndex): void {
     const detour = this.#detours.get(author);
     if (detour === undefined) return;
     this.#detours.delete(author);
-    this.#request(detour.forwarders, author, 0);
+    this.#request(detour.forwarders, author);
     this.#core.trace("detour-ended", { member: author });
   }
 
-  #request(members: readonly AuthorIndex[], author: AuthorIndex, upTo: Round): void {
+  /**
+   * A request replaces the previous one, so it covers both a dead link and withheld blocks. Otherwise an author could end the
+   * forwarding of its withheld blocks by closing its link for a moment.
+   */
+  #request(members: readonly AuthorIndex[], author: AuthorIndex): void {
     const { dag, pacemaker } = this.#core;
-    for (const member of members)
+    const detour = this.#detours.get(author);
+    for (const member of members) {
+      const upTo = Math.max(this.#allAskedUpTo[author]!, detour?.forwarders.includes(member) ? detour.upTo : 0);
       if (pacemaker.linked[member]) this.#send(member, { kind: DETOUR, author, after: dag.headRound(author), upTo });
+    }
   }
 }

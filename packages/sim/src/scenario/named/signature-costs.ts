@@ -5,7 +5,7 @@ import { BLOCK_KIND, DETOUR, encodeMessage, isProposal, SIGNATURE } from "@quora
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { defineScenario, equalStakes, type Scenario } from "../scenario.ts";
-import { expectNote, keepWriting, undecidedRoundOf, when } from "./expect.ts";
+import { expectEvents, expectNote, keepWriting, undecidedRoundOf, when } from "./expect.ts";
 
 const FOUR = {
   stakes: equalStakes(4),
@@ -91,4 +91,27 @@ const earlyCertificates = defineScenario({
   check: (run) => expectNote(run, "rounds", { least: 50 }),
 });
 
-export const SIGNATURE_COSTS: readonly Scenario[] = [signedRounds, farBehind, earlyCertificates];
+const withheldWithBreaks = defineScenario({
+  name: "withheld-with-breaks",
+  about: "a member withholds its blocks from another one, and closes their link for a moment: rounds stay short",
+  ...FOUR,
+  noticeMs: [10, 10],
+  adversaries: { members: [3], behaviours: [] },
+  faults: [
+    { at: 1_000, fault: { verb: "partition", groups: [[0], [3]] } },
+    { at: 1_001, fault: { verb: "heal" } },
+  ],
+  chaosMs: [2_000, 2_000],
+  script(run) {
+    run.world.network.tamper = (frame, from, to) => {
+      const isWithheld = frame[0] === BLOCK_KIND ? to === 0 : frame[0] === SIGNATURE;
+      return from === 3 && isWithheld ? undefined : frame;
+    };
+    run.after(2_000, keepWriting(run, [0, 1, 2]));
+    run.after(1_000, () => run.note("round", undecidedRoundOf(run, 1)));
+    run.after(2_000, () => run.note("rounds", undecidedRoundOf(run, 1) - run.notes.get("round")!));
+  },
+  check: (run) => [...expectEvents(run, "detour-ended", 1), ...expectNote(run, "rounds", { least: 35 })],
+});
+
+export const SIGNATURE_COSTS: readonly Scenario[] = [signedRounds, farBehind, earlyCertificates, withheldWithBreaks];
