@@ -314,7 +314,7 @@ const member = z.strictObject({
   isIgnored: z.boolean(),
   hasOtherState: z.boolean(),
   equivocations: whole,
-  deadLinks: z.array(z.string()).readonly(),
+  deadLinks: listOf(z.string()),
   detourBlocks: whole,
   forwardedBytes: whole,
   transfer: transferReport.optional(),
