@@ -30,9 +30,12 @@ const KINDS = [
 const DRAWS_MAX = 50;
 
 /** Whether the cluster tolerates a dead link beside its Byzantine members. A skip of fatal work needs all links. */
-function hasRoom({ adversaries, fault, stakes, survivesFatalWork }: Scenario): boolean {
+function hasRoom({ adversaries, ending, fault, script, stakes, survivesFatalWork }: Scenario): boolean {
   if (survivesFatalWork === true) return false;
-  const used = adversaries.members.reduce((sum, member) => sum + (stakes[member] ?? 0), 0);
+  // A script can let the racing member of the ending attack from the start, where the bounds of the nemesis do not see it.
+  const racing = script === undefined ? [] : (ending?.fates ?? []).filter(({ fate }) => fate === "racing");
+  const byzantine = [...adversaries.members, ...racing.map(({ member }) => member)];
+  const used = byzantine.reduce((sum, member) => sum + (stakes[member] ?? 0), 0);
   return fault.crash + fault.byzantine - used >= Math.min(...stakes);
 }
 
