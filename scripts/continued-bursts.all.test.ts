@@ -322,8 +322,9 @@ it("stale reads over HTTP take turns after a sign-in", async () => {
   const servers = await openAllServers();
   await (await openAdmin(servers)).run("SET", "large", VALUE);
   const sockets = await openMany(() => open(servers.portOf("http")));
-  const send = sendToAll(sockets, request("GET /v1/kv/large?stale", ""));
-  await expectTurns([[Exchange.prototype, "send"]], 1, () => holdSignIns(send));
+  const body = JSON.stringify({ words: ["GET", "large"], stale: true });
+  const send = sendToAll(sockets, request("POST /v1/commands", body));
+  await expectTurns([[Exchange.prototype, "encode"]], 1, () => holdSignIns(send));
 });
 
 it("requests for receipts that one certificate answers share the reads of their links", async () => {
