@@ -9,8 +9,9 @@ tests:
       - { series: 'up{job="quorate", instance="b"}', values: "1 1 0x18" }
       - { series: 'quorate_server_ready{job="quorate", instance="a"}', values: "1x9 0x10" }
       - { series: 'quorate_reachable_weight{job="quorate", instance="a"}', values: "3 3 2x18" }
+      - { series: 'quorate_voting_weight{job="quorate", instance="a"}', values: "3 3 2x18" }
       - { series: 'quorate_quorum_size{job="quorate", instance="a"}', values: "2x20" }
-      - { series: 'quorate_largest_reachable_weight{job="quorate", instance="a"}', values: "1x20" }
+      - { series: 'quorate_largest_voting_weight{job="quorate", instance="a"}', values: "1x20" }
     alert_rule_test:
       - eval_time: 1m
         alertname: QuorateReplicaDown
@@ -29,7 +30,7 @@ tests:
           - exp_labels: { severity: critical, job: quorate }
             exp_annotations:
               summary: quorate stops if one more replica fails
-              description: Start the replicas that are down.
+              description: Start the replicas that are down. `quorate explain` also names those that run, but do not vote.
               repair: docs/repair.md#repair
       - eval_time: 4m
         alertname: QuorateNoQuorum
@@ -151,8 +152,22 @@ tests:
     interval: 1m
     input_series:
       - { series: 'quorate_reachable_weight{job="quorate", instance="a"}', values: "12 12 12 9x3" }
-      - { series: 'quorate_largest_reachable_weight{job="quorate", instance="a"}', values: "5x6" }
+      - { series: 'quorate_voting_weight{job="quorate", instance="a"}', values: "12 12 12 9x3" }
+      - { series: 'quorate_largest_voting_weight{job="quorate", instance="a"}', values: "5x6" }
       - { series: 'quorate_quorum_size{job="quorate", instance="a"}', values: "7x6" }
+    promql_expr_test:
+      - { eval_time: 2m, expr: *firing, exp_samples: [] }
+      - eval_time: 5m
+        expr: *firing
+        exp_samples:
+          - { labels: '{alertname="QuorateNoFurtherFailureTolerated"}', value: 1 }
+  - name: one of three members is linked, but does not vote
+    interval: 1m
+    input_series:
+      - { series: 'quorate_reachable_weight{job="quorate", instance="a"}', values: "3x6" }
+      - { series: 'quorate_voting_weight{job="quorate", instance="a"}', values: "3 3 3 2x3" }
+      - { series: 'quorate_largest_voting_weight{job="quorate", instance="a"}', values: "1x6" }
+      - { series: 'quorate_quorum_size{job="quorate", instance="a"}', values: "2x6" }
     promql_expr_test:
       - { eval_time: 2m, expr: *firing, exp_samples: [] }
       - eval_time: 5m

@@ -38,12 +38,12 @@ groups:
       - alert: QuorateNoFurtherFailureTolerated
         expr: >-
           max by (job) (quorate_reachable_weight - quorate_quorum_size) >= 0
-          unless on (job) quorate_reachable_weight - quorate_largest_reachable_weight >= quorate_quorum_size
+          unless on (job) quorate_voting_weight - quorate_largest_voting_weight >= quorate_quorum_size
         for: 1m
         labels: { severity: critical }
         annotations:
           summary: "{{ $labels.job }} stops if one more replica fails"
-          description: Start the replicas that are down.
+          description: Start the replicas that are down. `quorate explain` also names those that run, but do not vote.
           repair: docs/repair.md#repair
       - alert: QuorateLinkDead
         expr: quorate_peer_link_dead == 1

@@ -101,6 +101,8 @@ export interface MachineHooks<Reply> {
   /** Called after the machine has written its changes to its store. The hook must then make those writes durable immediately. */
   flush?(): void;
 
+  /** Returns the approximate size of a snapshot. */
+  estimateBytes?(): number;
   /** Returns the entries that an unfinished restore has left in the store. See `SupervisedMachine.leftover`. */
   leftover?(): StateSnapshot | undefined;
   /** Whether the file that stores the state threatens to fill the disk. See `SupervisedMachine.outgrowsDisk`. */
@@ -171,6 +173,10 @@ export class MachineAdapter<Reply> implements SupervisedMachine<ReplyTicket<Repl
 
   get counterDecidedAt(): CommitIndex {
     return this.#machine.counterDecidedAt;
+  }
+
+  estimateBytes(): number {
+    return this.#hooks.estimateBytes?.() ?? 0;
   }
 
   levelToReport(replica: MemberNumber): LevelSupport | undefined {

@@ -4,6 +4,7 @@
 // the current epoch.
 import type {
   Chain,
+  Change,
   CommitIndex,
   Epoch,
   EpochMember,
@@ -252,7 +253,7 @@ export interface Supervisor<T extends Ticket = Ticket>
     | "needsState"
     | "wake"
     | "stateIndexMin"
-    | "setCopying"
+    | "setCopy"
     | "restored"
   > {
   /** The newest epoch that a certificate proves. */
@@ -314,6 +315,8 @@ export interface Supervisor<T extends Ticket = Ticket>
    * signed in time.
    */
   prove(entry: number, fromEpoch: number, answer: (proof: Proof | undefined) => void): void;
+  /** Returns the members whose backlog would pause writes for long if these changes began a new epoch now. */
+  laggingMembers(changes: readonly Change[]): readonly EpochMember[];
   /** Returns the status of the replica. Its `members` are those of `epoch`. */
   status(): RuntimeStatus;
   /**

@@ -21,6 +21,7 @@ const MESSAGES: readonly Message[] = [
     kind: HEADS,
     rounds: [3, 0, 70_000],
     trips: [0, 1, 300],
+    voter: { canVote: true, backlogMs: 300 },
     wall: 1e12 + 0.5,
     count: 1e12,
     sentAt: 12.25,

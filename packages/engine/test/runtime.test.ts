@@ -78,6 +78,7 @@ it("a member counts as behind when the other member no longer has the missing bl
       kind: HEADS,
       rounds: [0, 5000, 5000],
       trips: [0, 0, 0],
+      voter: { canVote: true, backlogMs: 0 },
       ...times,
       counters: {
         appliedIndex: 0,
@@ -210,6 +211,7 @@ it("a member that begins a recovery while its next block waits for commands take
       kind: HEADS,
       rounds: [9, 1, 0],
       trips: [0, 0, 0],
+      voter: { canVote: true, backlogMs: 0 },
       ...times,
       counters: {
         appliedIndex: 0,
@@ -250,6 +252,7 @@ it("a member that is behind asks another source if the first one never ends its 
     kind: HEADS,
     rounds: [0, 9, 9],
     trips: [0, 0, 0],
+    voter: { canVote: true, backlogMs: 0 },
     ...times,
     counters: {
       appliedIndex: 0,

@@ -19,6 +19,8 @@ export function statusReport({ members = [], count = 5, ...rest }: Changes = {})
       rttMs: self ? null : 1,
       clockOffsetMs: 0,
       recovers: false,
+      canVote: members[index]?.up !== false,
+      backlogMs: 0,
       ownsSlots: true,
       isIgnored: false,
       hasOtherState: false,
@@ -31,6 +33,7 @@ export function statusReport({ members = [], count = 5, ...rest }: Changes = {})
   });
   const stake = all.reduce((sum, one) => sum + one.stake, 0);
   const reachable = all.reduce((sum, one) => sum + (one.self || one.up ? one.stake : 0), 0);
+  const voting = all.reduce((sum, one) => sum + (one.canVote ? one.stake : 0), 0);
   const crash = Math.floor((stake - 1) / 2);
   const needed = stake - crash;
   const reached = reachable >= needed;
@@ -49,7 +52,8 @@ export function statusReport({ members = [], count = 5, ...rest }: Changes = {})
     level: { current: 1, possible: 1, build: 1, members: [], observers: [] },
     mode: "normal",
     ready: reached,
-    quorum: { reachable, needed, reached },
+    quorum: { reachable, voting, needed, reached },
+    backlog: { bytes: 0, isFull: false },
     round: 90,
     ownRound: 90,
     undecidedRound: 89,

@@ -214,6 +214,10 @@ export interface MemberReport {
   readonly up: boolean;
   /** Whether the member is recovering from a lost disk, and so cannot vote yet. */
   readonly recovers: boolean;
+  /** Whether the member could vote now. One that is up cannot while it recovers, lacks recent blocks, or has a full backlog. */
+  readonly canVote: boolean;
+  /** The member's backlog: the log time between the oldest and the newest commit that it has not applied yet. */
+  readonly backlogMs: number;
   /** The member's newest known round. */
   readonly round: number;
   /** Time since the last message from the member; 0 for the replica itself. */
@@ -316,7 +320,15 @@ export interface StatusReport {
   readonly transfer?: TransferReport | undefined;
   /** Whether the replica serves linearizable operations. */
   readonly ready: boolean;
-  readonly quorum: { readonly reachable: number; readonly needed: number; readonly reached: boolean };
+  /** `reachable` is the stake of the members that are up, and `voting` that of those that could vote now. */
+  readonly quorum: {
+    readonly reachable: number;
+    readonly voting: number;
+    readonly needed: number;
+    readonly reached: boolean;
+  };
+  /** The commits that this replica has not applied yet. If they have reached their limit, the replica does not vote. */
+  readonly backlog: { readonly bytes: number; readonly isFull: boolean };
   readonly round: number;
   readonly ownRound: number;
   readonly undecidedRound: number;
@@ -721,6 +733,8 @@ export type DiagnosticKind =
   | "equivocation"
   | "false-signature"
   | "member-behind"
+  | "member-not-voting"
+  | "member-backlog"
   | "slow-link"
   | "dead-link"
   | "late-blocks"

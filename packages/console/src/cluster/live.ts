@@ -44,8 +44,9 @@ export const silentSince = signal(0);
 export const tolerance = computed(() => {
   if (status.value === undefined) return 0;
   const { members, quorum } = status.value;
-  const stakes = members.filter(({ self, up }) => self || up).map(({ stake }) => stake);
-  return failuresLeft(stakes, quorum.needed);
+  const stakes = members.filter(({ canVote }) => canVote).map(({ stake }) => stake);
+  // A member that is up will vote again, so the others only wait for it.
+  return Math.max(quorum.reached ? 0 : -1, failuresLeft(stakes, quorum.needed));
 });
 
 export async function refresh(): Promise<void> {

@@ -15,7 +15,7 @@ export function inChinese({ amount = 0, kind, members = [], wait }: Diagnostic, 
   const names = members.join("、");
   const { atLeast, atMost, isWeighted } = stakeWords(status.members);
   const stake = (count: number) => stakeInChinese(count, isWeighted);
-  const spare = atMost(quorum.reachable - quorum.needed);
+  const spare = atMost(Math.max(0, quorum.voting - quorum.needed));
   const files = storage.encryption?.remaining.join("、") ?? "";
   const secondProcess = `检查是否有第二个进程在使用 ${names} 的密钥；如果没有，请停用 ${names} 并查明谁在控制它`;
   const laterLevel = "运行 quorate level raise";
@@ -33,6 +33,14 @@ export function inChinese({ amount = 0, kind, members = [], wait }: Diagnostic, 
     "member-behind": [
       `${names} 已连接，但比 ${self} 落后 ${amount} 轮`,
       `检查 ${names} 的磁盘、CPU 和网络；其他成员不会等待它`,
+    ],
+    "member-not-voting": [
+      `${names} 正在运行，但没有参与投票；${spare > 0 ? `还可以容忍 ${stake(spare)}故障` : "不能再有成员故障"}`,
+      `如果 ${names} 刚启动，请稍等；否则请为它增加 CPU 时间、磁盘空间或带宽，或降低负载`,
+    ],
+    "member-backlog": [
+      `${names} 的状态比它的投票落后 ${duration(amount)}，它的客户端需要等待；如果法定多数需要它，回执和新纪元也会延迟`,
+      `如果 ${names} 之前停止过，请等待；否则请为它增加 CPU 时间或换用更快的磁盘，并让它的客户端使用其他成员`,
     ],
     "slow-link": [
       `到 ${names} 的往返时间为 ${amount} 毫秒，远高于其他成员`,

@@ -8,7 +8,7 @@ import { stakeInChinese } from "./diagnostics-zh.ts";
 
 export function Health({ report }: { readonly report: StatusReport }) {
   const { members, quorum, ready } = report;
-  const down = members.filter((member) => !isUp(member));
+  const down = members.filter((member) => !isUp(member) || (quorum.reached && !member.canVote));
   const left = tolerance.value;
   const kind = !ready ? "bad" : down.length > 0 || left === 0 ? "warn" : "good";
   return (
@@ -75,14 +75,14 @@ function toleranceText(left: number, { cluster, members, quorum }: StatusReport)
 /** One box for each member, as wide as its stake, with a mark where the quorum is reached. */
 function QuorumBar({ members, needed }: { readonly members: readonly MemberReport[]; readonly needed: number }) {
   const total = members.reduce((sum, { stake }) => sum + stake, 0);
-  const upFirst = members.toSorted((left, right) => Number(isUp(right)) - Number(isUp(left)));
+  const upFirst = members.toSorted((left, right) => Number(right.canVote) - Number(left.canVote));
   const { atLeast, atMost } = stakeWords(members);
   const label = t(`quorum ${atLeast(needed)} of ${atMost(total)}`, `法定多数 ${atLeast(needed)}/${atMost(total)}`);
   return (
     <div class="quorum-bar" role="img" aria-label={label}>
       <div class="boxes">
         {upFirst.map((member) => (
-          <span key={member.name} class={isUp(member) ? "up" : "down"} style={{ flexGrow: member.stake }}>
+          <span key={member.name} class={member.canVote ? "up" : "down"} style={{ flexGrow: member.stake }}>
             {member.name}
           </span>
         ))}

@@ -45,6 +45,8 @@ export interface Epoch {
 }
 
 export interface LearnerMember extends EpochMember {
+  /** The member that leaves when this learner is promoted. */
+  readonly replaces: MemberNumber | undefined;
   /** For a spare: how long a member must have been dead before this spare takes its seat. 0 if the learner is not a spare. */
   readonly spareAfterMs: Millis;
 }

@@ -82,6 +82,11 @@ export class Vouchers {
     this.#reports[member] = report;
   }
 
+  /** Whether an honest member has reported that it has applied this commit. */
+  isApplied(index: CommitIndex): boolean {
+    return this.#isHonest(({ appliedIndex }) => appliedIndex >= index);
+  }
+
   /** Whether the state machine may apply its next commit. */
   mayApply(now: Millis): boolean {
     const { agreement, lacksCounts } = this.#machine;

@@ -159,7 +159,7 @@ describe("the bytes of a block", () => {
     for (const block of blocks) dag.add(block, []);
     blocks[1]!.position = blocks[2]!.position = 1;
     blocks[1]!.tickets = [];
-    dag.releaseExcept(new Set());
+    dag.releaseAll(() => true);
     expect(blocks.map(({ bytes }) => bytes !== undefined)).toEqual([true, true, false]);
     expect(dag.bytes).toBe(2 * blocks[0]!.size);
   });

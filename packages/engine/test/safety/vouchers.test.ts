@@ -269,8 +269,8 @@ it("no promise can make the skip of the remaining commands one that names no wor
   expect(decodeFrame(encodeFrame(statusWith({ seen: NOTHING.place - 1 })))).toBeUndefined();
 });
 
-it("a member that waits for vouchers drops blocks at its memory limit, until that wait ends", () => {
-  const cluster = new ScriptedCluster({ tuning: { blockBytesMax: 0 } });
+it("a member that waits for vouchers drops blocks at the limit of its backlog, until that wait ends", () => {
+  const cluster = new ScriptedCluster({ tuning: { backlogBytesMax: 0 } });
   cluster.machine.lacksCounts = true;
   cluster.sendRounds(1, 20, { commands: 1 });
   expect(cluster.machine.index).toBe(0);

@@ -41,6 +41,7 @@ const MESSAGES: Samples<messages.Message> = {
     ...clocks,
     rounds,
     trips: [0, 1, 200],
+    voter: { canVote: true, backlogMs: 300 },
     majority: clocks,
     sentAt: 5,
     echo: 4,

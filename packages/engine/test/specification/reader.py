@@ -484,7 +484,7 @@ def verify_epoch_certificate(data, genesis, epoch):
 # Messages
 # The frames of the vectors are for three members. Kinds count from 2 and from 16, and n is a varint.
 FRAMES = dict(enumerate([
-    "HEADS rounds trips n n n n n n n n n flag flag n n sized", "WANT rounds n n", "SYNC_DONE u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
+    "HEADS rounds trips n n n n n n n flag n n n flag flag n n sized", "WANT rounds n n", "SYNC_DONE u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
     "FRONTIER n n", "RECOVERY_REQUEST n", "RECOVERY n rounds", "SIGNATURE sized sized", "REFUSAL n", "DETOUR n n n",
 ], start=2)) | dict(enumerate([
     "POSITION n flag", "EPOCH_CERTIFICATE sized", "EPOCH_SIGNATURE n signature", "FOLLOW n n n n flag",

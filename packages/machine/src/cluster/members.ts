@@ -77,8 +77,6 @@ export interface DeathReport {
 }
 
 export interface Learner extends LearnerMember {
-  /** The member that leaves when this learner is promoted. */
-  readonly replaces: MemberNumber | undefined;
   /** Whether the learner may be promoted even if that lowers the cluster's fault tolerance. */
   readonly isForced: boolean;
   /**

@@ -50,13 +50,13 @@ Exit codes:
 --json prints the response of /v1/status:
   { version, cluster { id, fault, window, stake, quorum },
     replica { name, index, uptimeSeconds, incarnation, durability },
-    mode, ready, quorum { reachable, needed, reached },
+    mode, ready, quorum { reachable, voting, needed, reached }, backlog { bytes, isFull },
     transfer { commitIndex, bytes, doneBytes, fetchedBytes, bytesPerSecond, remainingMs, sources },
     round, ownRound, undecidedRound, commitIndex, appliedIndex, logTime,
     storage { logBytes, flushedIndex, pressure, encryption { key, remaining } },
     servers: [{ name, address, connections }],
-    members: [{ name, index, stake, self, up, recovers, round, silentMs, rttMs, clockOffsetMs,
-      ownsSlots, isIgnored, hasOtherState, equivocations, deadLinks, detourBlocks, forwardedBytes }],
+    members: [{ name, index, stake, self, up, recovers, canVote, backlogMs, round, silentMs, rttMs,
+      clockOffsetMs, ownsSlots, isIgnored, hasOtherState, equivocations, deadLinks, detourBlocks, forwardedBytes }],
     observers, feeders: [{ name, number, self, up }], ageMs }
 
 Examples:
@@ -77,6 +77,7 @@ function printStatus(report: StatusReport, url: string): string {
   const { atLeast, atMost, isWeighted, print } = stakeWords(report.members);
   const pressure = storage.pressure === "none" ? "" : `; disk pressure ${storage.pressure}`;
   const feeders = report.feeders.map(({ name, up }) => (up ? name : `${name} (down)`));
+  const voting = quorum.voting < quorum.reachable ? `${atMost(quorum.voting)} voting, ` : "";
   return [
     `${replica.name} at ${url}: ${report.ready ? "ready" : "NOT ready; run quorate explain for the reason"}`,
     "",
@@ -84,7 +85,7 @@ function printStatus(report: StatusReport, url: string): string {
       ["cluster id", cluster.id],
       ["size", `${print(atMost(cluster.stake))}, ${printTolerance(report.members, cluster.fault)}`],
       report.ageMs === null
-        ? ["quorum", `${print(atMost(quorum.reachable))} reachable, ${atLeast(quorum.needed)} needed`]
+        ? ["quorum", `${print(atMost(quorum.reachable))} reachable, ${voting}${atLeast(quorum.needed)} needed`]
         : [
             "observer",
             `last up to date ${printDuration(report.ageMs)} ago${feeders.length > 0 ? `; fed by ${feeders.join(", ")}` : ""}`,
@@ -116,12 +117,16 @@ function printStatus(report: StatusReport, url: string): string {
   ].join("\n");
 }
 
+/** Each busy member has a shorter backlog now and then. */
+const SHOWN_BACKLOG_MS = 1000;
+
 function memberRow(member: MemberReport): readonly string[] {
   const { clockOffsetMs, equivocations, hasOtherState, isIgnored, name, round, rttMs, self, silentMs, stake, up } =
     member;
   const states = [
     self ? "self" : up ? "up" : "down",
-    ...(member.recovers ? ["recovers"] : []),
+    ...(member.recovers ? ["recovers"] : (self || up) && !member.canVote ? ["not voting"] : []),
+    ...(member.backlogMs >= SHOWN_BACKLOG_MS ? [`backlog of ${printDuration(member.backlogMs)}`] : []),
     ...(equivocations > 0 ? ["equivocated"] : []),
     ...(isIgnored ? ["ignored"] : []),
     ...(hasOtherState ? ["diverged"] : []),

@@ -25,7 +25,7 @@ import {
   openReplica,
   type ReplicaOptions,
 } from "@quorate/replica/open";
-import { CallError, call, type RunningReplica, type Word } from "@quorate/server";
+import { CallError, type RunningReplica, tryCall, type Word } from "@quorate/server";
 import { newGenesis } from "../config/genesis-file.ts";
 import { allModules, EXTENSIONS } from "../services/services.ts";
 import type * as stable from "./stable-types.ts";
@@ -248,13 +248,19 @@ class InProcessCluster implements LocalCluster {
   }
 
   /**
-   * Sends a command that changes the members to the first replica that is ready. Repeats the command as long as the reply is
+   * Sends a command that changes the members to the first replica that is ready. Repeats the command as long as the reply or the error is
    * `PREPARING`.
    */
   async #change(name: string, ...words: readonly Word[]): Promise<void> {
     const readyReplica = () => this.replicas.find((replica) => replica?.ready().ready === true);
-    do await this.#until(() => readyReplica() !== undefined);
-    while ((await call(readyReplica()!, name, ...words)) === "PREPARING");
+    for (;;) {
+      await this.#until(() => readyReplica() !== undefined);
+      const { error, value } = await tryCall(readyReplica()!, [name, ...words]);
+      if (error === undefined && value !== "PREPARING") return;
+      if (error !== undefined && error.code !== "PREPARING") throw error;
+      // A replica refuses at once while it waits for a slow member.
+      if (error !== undefined) await new Promise((resolve) => setTimeout(resolve, 250));
+    }
   }
 
   async #until(holds: () => boolean): Promise<void> {

@@ -51,7 +51,7 @@ it("a rotation, a replacement and a removal wait by themselves until the replica
   const { config, directory, invite, list, member, urlOf } = await startOne();
   const call = (...words: readonly string[]) => run("call", "--url", urlOf(1), ...words);
   for (let at = 0; at < 8; at++) await call("SETRANGE", `large${at}`, "500000", "end");
-  const hashes = expect.stringContaining("The replicas hash their state");
+  const hashes = expect.stringContaining("the replicas hash their state");
   expect(await run("key", "rotate", "--config", config, "--url", urlOf(1))).toMatchObject({ code: 0, stderr: hashes });
 
   await runReplica("join", await invite("add", "b", "--force"), "--dir", join(directory, "b")).sent("ready");

@@ -72,13 +72,17 @@ export class DiskBlockLog implements BlockLog {
     this.#blockLog.forget(round, absence);
   }
 
+  roomBytes(): number {
+    return this.#blockLog.roomBytes;
+  }
+
   #syncLater(done: () => void): void {
     this.#unwrittenBytes = 0;
     this.#blockLog.sync().then(() => this.#options.guard(done), this.#options.failed);
   }
 }
 
-/** A block log that keeps its records in memory only, for durability `memory`. It keeps none for an absent member. */
+/** A block log that keeps its records in memory only, for durability `memory`. It keeps none for an absent member, and has no room for a long backlog. */
 export class MemoryBlockLog implements BlockLog {
   #records: LogRecord[] = [];
   #last = 0;
@@ -115,5 +119,9 @@ export class MemoryBlockLog implements BlockLog {
     this.#forgotten = Math.max(this.#forgotten, round);
     const needed = this.#records.findIndex((record) => record.round > this.#forgotten);
     if (needed > 0) this.#records = this.#records.slice(needed);
+  }
+
+  roomBytes(): number {
+    return 0;
   }
 }

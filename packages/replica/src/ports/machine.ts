@@ -84,6 +84,8 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
   let isStarting = true;
   let waitsForDisk = false;
   let fileBytes = Number.POSITIVE_INFINITY;
+  /** The used part of the state's file, until the next flush changes it. */
+  let storedBytes: number | undefined;
   let level = machine.level;
   const noteLevel = (): void => {
     if (machine.level > level) keepLevel((level = machine.level));
@@ -103,6 +105,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       return waitsForDisk;
     },
     flushed() {
+      storedBytes = undefined;
       limit.flushed(unflushedBytes());
       if (waitsForDisk) backlog.advanced(true);
     },
@@ -138,6 +141,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       return true;
     },
     flush,
+    estimateBytes: () => (storedBytes ??= store.usedBytes),
     leftover() {
       const entries = store.leftover();
       if (entries === undefined) return undefined;
@@ -162,6 +166,7 @@ export function machineHooks(options: MachineOptions): ReplicaHooks {
       if (room() < bytes) throw new StorageError("disk-full", "no disk space for the state of another member");
     },
     restored(index) {
+      storedBytes = undefined;
       noteLevel();
       store.keepRestored();
       recorder?.restored(machine);

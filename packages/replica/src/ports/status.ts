@@ -4,8 +4,9 @@ import type { Committee, Millis } from "@quorate/core";
 import type { Availability, Role, RuntimeStatus } from "@quorate/engine";
 
 export interface ConsensusStatus
-  extends Pick<StatusReport, "mode" | "round" | "ownRound" | "undecidedRound" | "commitIndex" | "logTime"> {
+  extends Pick<StatusReport, "backlog" | "mode" | "round" | "ownRound" | "undecidedRound" | "commitIndex" | "logTime"> {
   readonly reachableStake: number;
+  readonly votingStake: number;
   /** Names of the members that recover from a lost disk. */
   readonly recovering: readonly string[];
   readonly members: readonly Omit<MemberReport, "name" | "index" | "number" | "stake" | "self">[];
@@ -46,10 +47,14 @@ export function statusOf({ committee, isStopped, silentMs, status }: Standing): 
     commitIndex,
     logTime,
     reachableStake: stakeOf(committee, (member) => members[member]!.linked),
+    votingStake: stakeOf(committee, (member) => members[member]!.canVote),
+    backlog: { bytes: status.backlogBytes, isFull: status.isBacklogFull },
     recovering: committee.members.filter((_, member) => members[member]!.recovers).map(({ name }) => name),
     members: members.map((member, index) => ({
       up: member.linked,
       recovers: member.recovers,
+      canVote: member.canVote,
+      backlogMs: member.backlogMs ?? 0,
       round: member.round,
       silentMs: Math.round(silentMs[index]!),
       rttMs: member.roundTripMs ?? null,

@@ -1,7 +1,7 @@
 // Diagnostics about the other members: those that are missing, behind, slow or Byzantine, whose links are dead, or whose clocks differ.
 import type { Diagnostic, MemberReport, StatusReport } from "@quorate/client/api";
 import { type StakeWords, stakeWords } from "@quorate/core";
-import { stretchOf } from "@quorate/engine";
+import { CHANGE_BACKLOG_MS_MAX, stretchOf } from "@quorate/engine";
 import { type ExplainInput, UNDECIDED_MS } from "./explain-input.ts";
 import { printDuration } from "./print-duration.ts";
 
@@ -15,6 +15,8 @@ const SLOW_RTT_FACTOR = 4;
 export function findInMembers(input: ExplainInput): readonly Diagnostic[] {
   return [
     ...explainQuorum(input),
+    ...explainVoters(input),
+    ...explainBacklogs(input),
     ...explainDeadLinks(input),
     ...explainByzantine(input),
     ...explainPace(input),
@@ -53,9 +55,7 @@ function explainQuorum({ stalledMs = 0, status, since, linkProblems = {} }: Expl
   const absent = down.filter(({ deadLinks }) => !deadLinks.includes(replica.name));
   if (absent.length === 0) return [];
   const absentNames = absent.map(({ name }) => name);
-  const spare = atMost(quorum.reachable - quorum.needed);
-  const mayFail = members.some(({ self, stake, up }) => (self || up) && stake <= quorum.reachable - quorum.needed);
-  const margin = mayFail ? `${print(spare)} more may fail` : "no further member may fail";
+  const margin = marginOf(status);
   const outlook = stalledMs < UNDECIDED_MS ? `the cluster still commits, but ${margin}` : margin;
   return [
     {
@@ -68,6 +68,55 @@ function explainQuorum({ stalledMs = 0, status, since, linkProblems = {} }: Expl
       todo: `start ${join(absentNames)} again, or check the network to ${absent.length === 1 ? "it" : "them"}; to run with fewer members, use quorate member remove`,
     },
   ];
+}
+
+/** Says how much more may fail. Only the members that could vote now count. */
+function marginOf({ members, quorum }: StatusReport): string {
+  const { atMost, print } = stakeWords(members);
+  const spare = quorum.voting - quorum.needed;
+  const mayFail = members.some(({ canVote, stake }) => canVote && stake <= spare);
+  return mayFail ? `${print(atMost(spare))} more may fail` : "no further member may fail";
+}
+
+/** Returns a diagnostic for each member that is up and cannot vote, unless another diagnostic gives the reason. */
+function explainVoters({ status }: ExplainInput): readonly Diagnostic[] {
+  const { backlog, members, mode } = status;
+  const isExplained = ({ isIgnored, self }: MemberReport): boolean =>
+    isIgnored || (self && !backlog.isFull && (mode !== "normal" || !status.ready));
+  return members
+    .filter((member) => (member.self || member.up) && !member.canVote && !isExplained(member))
+    .map(({ name, self }) => ({
+      kind: "member-not-voting",
+      severity: "warning",
+      members: [name],
+      what: `${name} is up, but does not vote${self && backlog.isFull ? ", because its backlog is full" : ""}; ${marginOf(status)}`,
+      rule: "a member votes only while it has the recent blocks, and room on its disk for those that it has not applied yet",
+      todo: self
+        ? `give ${name} more CPU time, disk space or bandwidth, or reduce the load`
+        : `wait, if ${name} has just started; otherwise run explain on ${name}`,
+    }));
+}
+
+/** Returns a diagnostic for each member whose state is far behind its votes, with what that delays. */
+function explainBacklogs({ status }: ExplainInput): readonly Diagnostic[] {
+  const { learners, members, quorum, spares } = status;
+  const isSlow = ({ backlogMs }: MemberReport): boolean => backlogMs > CHANGE_BACKLOG_MS_MAX;
+  const current = members.reduce((sum, member) => sum + (member.canVote && !isSlow(member) ? member.stake : 0), 0);
+  const joining = [...learners, ...(downMembers(members).length > 0 ? spares : [])].map(({ name }) => name);
+  const seats = joining.length === 0 ? "" : `, and a seat for ${join(joining)}`;
+  const delayed =
+    current < quorum.needed
+      ? `; the quorum needs it, so writes are slower, and it also delays receipts and each new epoch${seats}`
+      : "";
+  return members.filter(isSlow).map(({ backlogMs, name }) => ({
+    kind: "member-backlog",
+    severity: "warning",
+    members: [name],
+    amount: backlogMs,
+    what: `the state of ${name} is ${printDuration(backlogMs)} behind its votes, which delays its own clients${delayed}`,
+    rule: "a vote needs only the block log; receipts and a change of the members or of the window need the states of a quorum",
+    todo: `wait, if ${name} was down before; otherwise give it more CPU time or a faster disk, and send its clients to other members`,
+  }));
 }
 
 function explainDeadLinks({ linkProblems = {}, status }: ExplainInput): readonly Diagnostic[] {
@@ -113,7 +162,7 @@ function explainByzantine({ status }: ExplainInput): readonly Diagnostic[] {
 function explainPace({ status }: ExplainInput): readonly Diagnostic[] {
   const others = status.members.filter(({ self }) => !self);
   const diagnostics: Diagnostic[] = [];
-  for (const { name, round } of others.filter(({ up }) => up)) {
+  for (const { name, round } of others.filter(({ backlogMs, up }) => up && backlogMs <= CHANGE_BACKLOG_MS_MAX)) {
     const rounds = status.round - round;
     if (rounds < stretchOf(status.cluster) * BEHIND_ROUNDS) continue;
     diagnostics.push({

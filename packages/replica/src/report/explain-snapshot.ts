@@ -12,7 +12,8 @@ const REASONS: Readonly<Record<SnapshotProblem["why"], string>> = {
 };
 
 export function findInSnapshot({ snapshotProblem, status }: ExplainInput): readonly Diagnostic[] {
-  if (snapshotProblem === undefined) return [];
+  // A replica that serves has only looked for a quicker way through its backlog.
+  if (snapshotProblem === undefined || (status.role === "member" && status.mode === "normal")) return [];
   const { name } = status.replica;
   const down = downMembers(status.members).map((member) => member.name);
   const start = down.length === 0 ? "" : `start ${down.join(", ")}; `;

@@ -30,12 +30,16 @@ const NO_STATUS: ConsensusStatus = {
   commitIndex: 0,
   logTime: 0,
   reachableStake: 0,
+  votingStake: 0,
+  backlog: { bytes: 0, isFull: false },
   recovering: [],
   members: [],
 };
 const NO_MEMBER: ConsensusStatus["members"][number] = {
   up: false,
   recovers: false,
+  canVote: false,
+  backlogMs: 0,
   round: 0,
   silentMs: 0,
   rttMs: null,
@@ -81,9 +85,11 @@ export function statusReport(options: StatusOptions): StatusReport {
     ready: isReady,
     quorum: {
       reachable: reachableStake,
+      voting: status.votingStake,
       needed: thresholds.quorum,
       reached: reachableStake >= thresholds.quorum,
     },
+    backlog: status.backlog,
     round: status.round,
     ownRound: status.ownRound,
     undecidedRound: status.undecidedRound,

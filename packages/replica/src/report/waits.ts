@@ -37,7 +37,7 @@ export const WAITS: Readonly<Record<Wait, WaitText>> = {
   },
   snapshot: {
     kind: "restoring",
-    does: "fetches a snapshot, because it has lost its state, or cannot apply the commits that it missed",
+    does: "fetches a snapshot, because it has lost its state, or cannot apply the commits that it missed in time",
     todo: "wait until it has the snapshot; the other members serve clients",
     details: ({ status: { members, transfer } }) => ({
       ...(transfer && { what: printTransfer(transfer) }),

@@ -164,7 +164,7 @@ describe("createMetrics", () => {
     expect(reads).toBe(1);
     expect(value(first, "quorate_server_ready")).toBe(1);
     expect(value(first, 'quorate_members{state="down"}')).toBe(1);
-    expect(value(first, "quorate_largest_reachable_weight")).toBe(1);
+    expect(value(first, "quorate_largest_voting_weight")).toBe(1);
     expect(value(first, 'quorate_peer_silent_seconds{peer="c"}')).toBe(1.5);
     expect(value(first, 'quorate_peer_clock_offset_seconds{peer="b"}')).toBe(-0.25);
     expect(value(first, 'quorate_peer_equivocations_total{peer="b"}')).toBe(2);

@@ -316,8 +316,11 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   gauge("reachable_weight", "Stake that this replica can reach, including its own.", (set) =>
     set(status().quorum.reachable),
   );
-  gauge("largest_reachable_weight", "Largest stake of one member that this replica can reach, or its own.", (set) =>
-    set(Math.max(0, ...status().members.map(({ self, stake, up }) => (self || up ? stake : 0)))),
+  gauge("voting_weight", "Stake of the members that could vote now, including this replica.", (set) =>
+    set(status().quorum.voting),
+  );
+  gauge("largest_voting_weight", "Largest stake of one member that could vote now.", (set) =>
+    set(Math.max(0, ...status().members.map(({ canVote, stake }) => (canVote ? stake : 0)))),
   );
 
   gauge("window", "Number of open rounds in the current epoch.", (set) => set(status().cluster.window));
@@ -326,6 +329,10 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   gauge("undecided_round", "Oldest round with an undecided slot.", (set) => set(status().undecidedRound));
   gauge("decided_slot", "Index of the last decided commit.", (set) => set(status().commitIndex));
   gauge("applied_slot", "Index of the last applied commit.", (set) => set(status().appliedIndex));
+  gauge("backlog_bytes", "Size of the decided commits that are not applied yet.", (set) => set(status().backlog.bytes));
+  gauge("backlog_seconds", "Log time between the oldest and the newest commit that is not applied yet.", (set) =>
+    set((status().members.find(({ self }) => self)?.backlogMs ?? 0) / 1000),
+  );
   gauge("flushed_slot", "Index of the last commit whose state is on disk.", (set) =>
     set(status().storage.flushedIndex),
   );
@@ -366,6 +373,9 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   const peerGauge = (name: string, help: string, read: (peer: MemberReport) => number | null) =>
     gauge(name, help, ofPeers(read), ["peer"]);
   peerGauge("peer_up", "1 if the member is up: this replica has a working link to it.", ({ up }) => Number(up));
+  peerGauge("peer_can_vote", "1 if the member is up, has the recent blocks, and takes further ones.", ({ canVote }) =>
+    Number(canVote),
+  );
   peerGauge("peer_silent_seconds", "Time since the last message of the member.", ({ silentMs }) => silentMs / 1000);
   peerGauge("peer_rtt_seconds", "Round-trip time to the member, if measured.", ({ rttMs }) =>
     rttMs === null ? null : rttMs / 1000,

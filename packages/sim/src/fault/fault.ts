@@ -72,7 +72,7 @@ export type Fault =
   | { readonly verb: "jump"; readonly member: AuthorIndex; readonly by: Millis }
   /**
    * A fault that slows a member down for `forMs`. It multiplies the delay of the member's frames by `factor`, adds `iterationMs`
-   * to each iteration of its event loop, and adds `syncMs` to each disk sync.
+   * to each iteration of its event loop, `syncMs` to each disk sync, and `commitMs` to each commit.
    */
   | {
       readonly verb: "slow";
@@ -80,6 +80,7 @@ export type Fault =
       readonly factor: number;
       readonly iterationMs: Millis;
       readonly syncMs: Millis;
+      readonly commitMs?: Millis;
       readonly forMs: Millis;
     }
   /**

@@ -14,7 +14,7 @@ import type { Ending, Fate } from "./ending.ts";
 import { type Fault, type FaultVerb, printFault, shiftFault, type TimedFault } from "./fault.ts";
 import { Operator } from "./operator.ts";
 
-type Speed = Pick<Extract<Fault, { readonly verb: "slow" }>, "factor" | "syncMs" | "iterationMs">;
+type Speed = Pick<Extract<Fault, { readonly verb: "slow" }>, "commitMs" | "factor" | "syncMs" | "iterationMs">;
 
 const RIGHT_SPEED: Speed = { factor: 1, syncMs: 0, iterationMs: 0 };
 
@@ -301,9 +301,10 @@ export class Nemesis {
     else events.after(ROUND_CHECK_MS, () => this.#releaseAfterRounds(replica, fault));
   }
 
-  #slow(replica: Replica, { factor, syncMs, iterationMs }: Speed): void {
+  #slow(replica: Replica, { commitMs = 0, factor, syncMs, iterationMs }: Speed): void {
     this.#world.network.slow(replica.self, factor);
     replica.iterationMs = iterationMs;
+    replica.addedCommitMs = commitMs;
     replica.disk.model = { ...this.#disk, syncMs: this.#disk.syncMs + syncMs };
   }
 

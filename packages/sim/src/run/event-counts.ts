@@ -21,13 +21,14 @@ export type RunEvent = TraceEvent | (typeof FAULT_EVENTS)[number];
 export const RUN_EVENTS: readonly RunEvent[] = [...(Object.keys(TRACE_EVENTS) as TraceEvent[]), ...FAULT_EVENTS];
 
 /**
- * A group of simulator runs: the named scenarios (`named`), the random scenarios in which the members change (`members`) or a
- * replica catches up (`transfers`), or the other random scenarios (`random`).
+ * A group of simulator runs: the named scenarios (`named`), the random scenarios in which the members change (`members`), a
+ * replica catches up (`transfers`) or members are slow (`slow`), or the other random scenarios (`random`).
  */
-type Runs = "named" | "members" | "transfers" | "random";
+type Runs = "named" | "members" | "transfers" | "slow" | "random";
 
 function runsOf(event: RunEvent): Runs {
-  if (/^(epoch-too-weak|snapshot-unavailable|counts-lacking|skip-)/.test(event)) return "named";
+  if (/^(epoch-too-weak|snapshot-unavailable|counts-lacking|change-delayed|skip-)/.test(event)) return "named";
+  if (/^(backlog-|shortcut-)/.test(event)) return "slow";
   if (/^(follower-state-discarded|snapshot-(refused|source-lost|abandoned))$/.test(event)) return "transfers";
   return /^(end-|epoch-|follower-|member-retired)/.test(event) ? "members" : "random";
 }

@@ -49,7 +49,7 @@ export class RunRecorder implements ReplicaObserver {
   lastWithCommands: CommitIndex = 0;
   starts: Record<StartKind, number> = { new: 0, restart: 0, "lost-disk": 0 };
   restores = 0;
-  /** The most commits that have waited at one replica for vouchers or for a skip. */
+  /** The most commits that have waited at one replica for vouchers, for a skip or for a slow state machine. */
   heldCommits = 0;
   crashes = 0;
   readonly traceEvents: EventCounts;
@@ -223,8 +223,8 @@ export class RunRecorder implements ReplicaObserver {
   }
 
   /** Records the sizes of a replica's data structures. */
-  sample({ disk, index, self }: Replica, { commitIndex, wait, waitingBytes }: RuntimeStatus): void {
-    if (wait === "vouchers" || wait === "counter-skip" || wait === "fatal-work")
+  sample({ addedCommitMs, disk, index, self }: Replica, { commitIndex, wait, waitingBytes }: RuntimeStatus): void {
+    if (addedCommitMs > 0 || wait === "vouchers" || wait === "counter-skip" || wait === "fatal-work")
       this.heldCommits = Math.max(this.heldCommits, commitIndex - index);
     const largest = this.#sizes[self]!;
     const sizes = { waitingBytes, logRecords: disk.recordsBeforeState, logReads: disk.readsMax };

@@ -143,6 +143,8 @@ export function checkRun(run: ScenarioRun): {
     addVerdict("no-progress", "liveness", liveness(run));
     for (const text of run.probes?.violations ?? [])
       violations.push({ kind: "no-progress", text: `progress: ${text}` });
+    if (run.pauses?.violation !== undefined)
+      violations.push({ kind: "no-progress", text: `pause: ${run.pauses.violation}` });
     if (run.quietAt === undefined) violations.push({ kind: "no-progress", text: describeUnrest(run) });
   }
   for (const text of recorder.causes.violations) violations.push({ kind: "safety", text });

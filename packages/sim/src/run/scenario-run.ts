@@ -15,6 +15,7 @@ import { committeeOf, type Scenario } from "../scenario/scenario.ts";
 import type { WorkloadHost, WorkloadSpec } from "../workload/workload.ts";
 import type { Replica } from "../world/replica.ts";
 import { World } from "../world/world.ts";
+import { PauseWatch } from "./pauses.ts";
 import { ProgressProbes } from "./progress.ts";
 import { RunRecorder } from "./recorder.ts";
 
@@ -54,6 +55,7 @@ export class ScenarioRun implements WorkloadHost {
    * if the scenario sets no `ending.progressMs`.
    */
   probes: ProgressProbes | undefined;
+  readonly pauses: PauseWatch | undefined;
   /** Why the script has ended the run before the cluster was quiet, if it has. Progress is then not checked. */
   abandoned: string | undefined;
   /** The kinds of help that the simulated operator has had to give. */
@@ -89,6 +91,7 @@ export class ScenarioRun implements WorkloadHost {
       bandwidth: scenario.bandwidth,
       noticeMs,
       disk,
+      commitMs: scenario.commitMs,
       adversaries,
       survivesFatalWork: scenario.survivesFatalWork,
       riderShare: scenario.riderShare,
@@ -100,6 +103,7 @@ export class ScenarioRun implements WorkloadHost {
     this.nemesis = new Nemesis(this.world);
     this.recorder.onEvent = (member, event) => this.nemesis.traced(member, event);
     this.replicas = this.world.honest;
+    this.pauses = scenario.pauseMsMax === undefined ? undefined : new PauseWatch(scenario.pauseMsMax);
     this.spec = scenario.workload;
     this.rng = this.world.rng.fork("clients");
     this.clients = uses.open(this);
@@ -283,15 +287,16 @@ export class ScenarioRun implements WorkloadHost {
 
   /**
    * Whether the run can end. All operations must be answered, and no membership change may be in progress. Each honest replica
-   * that the scenario has not left faulty must have reported its feature level, and must have the newest commit or satisfy
-   * `hasEnough`.
+   * that the scenario has not left faulty must have reported its feature level, and must satisfy `hasEnough`, or have
+   * the newest commit and the certificate of an epoch that this commit ends.
    */
   #isQuiet(hasEnough: (replica: Replica) => boolean = () => false): boolean {
     const { clients, nemesis, recorder, replicas } = this;
     const hasAll = (replica: Replica): boolean => {
-      const { index, isUp, machine, self } = replica;
+      const { index, machine, runtime, self } = replica;
       if (nemesis.isGone(self)) return true;
-      return isUp && (index === recorder.highest || hasEnough(replica)) && machine.levelToReport(self) === undefined;
+      if (runtime === undefined || machine.levelToReport(self) !== undefined) return false;
+      return (index === recorder.highest && runtime.epoch.epoch >= machine.membership.epoch) || hasEnough(replica);
     };
     const isAnswered = clients.waiting === 0 && this.probes?.isDone !== false;
     return replicas.every(hasAll) && isAnswered && !nemesis.operator.isBusy;
@@ -303,6 +308,8 @@ export class ScenarioRun implements WorkloadHost {
   }
 
   #sample(): void {
+    // An ending can make members Byzantine.
+    if (!this.#mustAnswer) this.pauses?.sample(this.replicas, this.now);
     for (const replica of this.replicas) {
       const status = replica.runtime?.status();
       if (status === undefined) continue;

@@ -1,5 +1,5 @@
 // Another random scenario in crash mode, with a window of open rounds that the operator changes during the run.
-import { WINDOW_MEMBERS_MAX } from "@quorate/core";
+import { WINDOW_MAX, WINDOW_MEMBERS_MAX } from "@quorate/core";
 import type { TimedFault } from "../fault/fault.ts";
 import { createRng } from "../rng.ts";
 import { randomFatalScenario } from "./fatal-work.ts";
@@ -33,6 +33,8 @@ const KINDS = [
 ];
 /** The share of the seeds that have the kind `distances` instead. That kind needs more members than most others. */
 const DISTANT_SHARE = 0.12;
+/** The share of the seeds that begin with any window, because `quorate init` can choose each one. */
+const ANY_WINDOW_SHARE = 0.2;
 
 export function randomWindowScenario(seed: number | string, options: RandomOptions = {}): Scenario {
   const rng = createRng(seed).fork("windows");
@@ -50,11 +52,13 @@ export function randomWindowScenario(seed: number | string, options: RandomOptio
     return { at: Math.round(rng.next() * drawn.chaosMs[0] * 0.8), fault };
   });
   const isClosedFirst = (count > 0 && rng.chance(0.2)) || drawn.stakes.length > WINDOW_MEMBERS_MAX;
+  const any = rng.fork("any window");
+  const usual = isClosedFirst ? 1 : rng.pick(WINDOWS);
   return {
     ...drawn,
     name: "windows",
     about: `${drawn.about}, with a window`,
-    window: isClosedFirst ? 1 : rng.pick(WINDOWS),
+    window: usual > 1 && any.chance(ANY_WINDOW_SHARE) ? 2 + any.integer(WINDOW_MAX - 1) : usual,
     tuning: { ...drawn.tuning, roundMs: rng.pick([2, 10, 10]) },
     faults: inOrder([...drawn.faults, ...changes]),
   };

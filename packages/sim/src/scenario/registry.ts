@@ -31,6 +31,7 @@ import { REMOVED_KEYS } from "./named/removed-keys.ts";
 import { RIDERS } from "./named/riders.ts";
 import { unseatedMemberAnswers } from "./named/selected-members.ts";
 import { SIGNATURE_COSTS } from "./named/signature-costs.ts";
+import { SLOW_MEMBERS } from "./named/slow-members.ts";
 import { STALLS } from "./named/stalls.ts";
 import { STOLEN_KEYS } from "./named/stolen-keys.ts";
 import { SUBSCRIBERS } from "./named/subscribers.ts";
@@ -52,6 +53,7 @@ import {
   randomWorkerScenario,
   randomWriterScenario,
 } from "./random-scenario.ts";
+import { randomSlowScenario } from "./random-slow-members.ts";
 import { randomTransferScenario } from "./random-transfers.ts";
 import { randomWindowScenario } from "./random-windows.ts";
 import type { Scenario } from "./scenario.ts";
@@ -70,6 +72,7 @@ export const SCENARIOS: readonly Scenario[] = [
   ...PARTIAL_COPIES,
   ...ABSENCES,
   ...LARGE_LOGS,
+  ...SLOW_MEMBERS,
   ...TRANSITIONS,
   ...EPOCHS,
   ...REMOVED_KEYS,
@@ -159,6 +162,11 @@ export const RANDOM_SCENARIOS: readonly RandomKind[] = [
     create: randomWindowScenario,
   },
   { name: "links", about: "one of the other kinds, in which single links fail for good", create: randomLinkScenario },
+  {
+    name: "slow",
+    about: "one of the other kinds, with members that apply commits too slowly",
+    create: randomSlowScenario,
+  },
 ];
 
 export function findScenario(name: string, seed: number | string, options: RandomOptions = {}): Scenario | undefined {

@@ -37,6 +37,8 @@ export interface Scenario {
   /** Shortest and longest time until members notice a link that broke silently. */
   readonly noticeMs: readonly [Millis, Millis];
   readonly disk: DiskModel;
+  /** See `WorldOptions.commitMs`. */
+  readonly commitMs?: readonly Millis[] | undefined;
   readonly workload: WorkloadSpec;
   /**
    * The state machine that the replicas run, and the clients that use it. Default: the standard state machine, with clients that
@@ -67,6 +69,8 @@ export interface Scenario {
    * sending new ones.
    */
   readonly boundMs: Millis;
+  /** The longest time without a new commit while a quorum can vote (`PauseWatch`). Default: no such check. */
+  readonly pauseMsMax?: Millis | undefined;
   /** Whether to check that the clients' recorded operations are linearizable, which needs an expensive search. */
   readonly checkHistories: boolean;
   /** Starts custom actions that a schedule of faults cannot express. It is called when the clients start. */

@@ -28,7 +28,7 @@ import { rangedInteger, word } from "../../base/arguments.ts";
 import { ByteMap } from "../../base/byte-map.ts";
 import { type ByteString, utf8 } from "../../base/byte-string.ts";
 import { type Arguments, NO_KEYS } from "../../base/command.ts";
-import { type DeclaredErrors, declareErrors } from "../../base/command-error.ts";
+import { CommandError, type DeclaredErrors, declareErrors } from "../../base/command-error.ts";
 import { shown, syntaxError } from "../../base/errors.ts";
 import { array, bulk, bulkOrNull, integer, OK, type Reply, simple } from "../../base/reply.ts";
 import {
@@ -407,9 +407,48 @@ function deadMember(roster: Roster, time: Millis, reports: readonly DeathReport[
   });
 }
 
+const SET_OPTIONS = { stake: 1, address: 1, key: 2, force: 0 };
+
+function faultChange(crash: ByteString, byzantine: ByteString): Extract<Change, { readonly kind: "fault" }> {
+  const bound = (arg: ByteString): number => rangedInteger(arg, 0, STAKE_TOTAL_MAX);
+  return { kind: "fault", fault: { crash: bound(crash), byzantine: bound(byzantine) } };
+}
+
+const windowChange = (rounds: ByteString): Extract<Change, { readonly kind: "window" }> => ({
+  kind: "window",
+  window: rangedInteger(rounds, 1, WINDOW_MAX),
+});
+
+/**
+ * Returns the change of the seats, stakes, bounds or window with which an operator's command would begin an epoch. Returns undefined for
+ * any other command, and for invalid arguments.
+ */
+export function changeOf(roster: Roster, [command, first = "", ...rest]: Arguments): Change | undefined {
+  try {
+    switch (word(command)) {
+      case "member.remove":
+        return { kind: "remove", number: memberNamed(roster, first).number };
+      case "member.set": {
+        const member = memberNamed(roster, first);
+        const stake = optionsOf(rest, SET_OPTIONS).get("stake")?.[0];
+        return { kind: "put", member: stake === undefined ? member : { ...member, stake: stakeOf(stake) } };
+      }
+      case "member.faults":
+        return faultChange(first, rest[0] ?? "");
+      case "member.window":
+        return windowChange(first).window === roster.window ? undefined : windowChange(first);
+      default:
+        return undefined;
+    }
+  } catch (error) {
+    if (error instanceof CommandError) return undefined;
+    throw error;
+  }
+}
+
 function set(context: KernelContext, [name, ...rest]: Arguments): Reply {
   const roster = rosterToChange(context);
-  const options = optionsOf(rest, { stake: 1, address: 1, key: 2, force: 0 });
+  const options = optionsOf(rest, SET_OPTIONS);
   let member = memberNamed(roster, name!);
   const [stake, address, key] = ["stake", "address", "key"].map((option) => options.get(option)?.[0]);
   if ((stake ?? address ?? key) === undefined) throw syntaxError();
@@ -427,8 +466,7 @@ function set(context: KernelContext, [name, ...rest]: Arguments): Reply {
 
 function setFaults(context: KernelContext, [crash, byzantine, ...rest]: Arguments): Reply {
   const roster = rosterToChange(context);
-  const bound = (arg: ByteString): number => rangedInteger(arg, 0, STAKE_TOTAL_MAX);
-  const change = { kind: "fault", fault: { crash: bound(crash!), byzantine: bound(byzantine!) } } as const;
+  const change = faultChange(crash!, byzantine!);
   const isForced = word(rest[0]) === "force";
   const [keyword, threshold, ...keys] = rest.slice(isForced ? 1 : 0);
   if (keyword !== undefined && (word(keyword) !== "operators" || keys.length === 0)) throw syntaxError();
@@ -457,7 +495,7 @@ function setFaults(context: KernelContext, [crash, byzantine, ...rest]: Argument
 }
 
 function setWindow(context: KernelContext, [rounds]: Arguments): Reply {
-  const change = { kind: "window", window: rangedInteger(rounds!, 1, WINDOW_MAX) } as const;
+  const change = windowChange(rounds!);
   // In Byzantine mode, this refusal spares the operators a vote that could not succeed.
   possible(context.members.roster, change);
   const roster = rosterToChange(context);

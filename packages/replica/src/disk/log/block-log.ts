@@ -170,6 +170,14 @@ export class SegmentLog {
     return used + this.#spares.ready * this.#options.segmentBytes;
   }
 
+  /**
+   * The free space that an absent member's records or a backlog may take. These give way before servers refuse commands, and before
+   * the state lacks the space to grow.
+   */
+  get roomBytes(): number {
+    return this.#spares.full ? 0 : Math.max(0, this.#spares.freeBytes - 2 * this.#options.softFreeBytes);
+  }
+
   /** Size limit of a record. */
   get recordBytesMax(): number {
     const instance = ENTRY_HEADER_BYTES + this.#options.instance.length;
@@ -471,10 +479,7 @@ export class SegmentLog {
     let obsolete = this.#segmentsUpTo(this.#forgottenRound);
     if (this.#absence !== undefined) {
       const { above, bytesMax } = this.#absence;
-      const { segmentBytes, softFreeBytes } = this.#options;
-      // These segments give way before servers refuse commands, and before the state lacks the space to grow.
-      const roomBytes = this.#spares.full ? 0 : Math.max(0, this.#spares.freeBytes - 2 * softFreeBytes);
-      const keptMax = Math.floor(Math.min(bytesMax, roomBytes) / segmentBytes);
+      const keptMax = Math.floor(Math.min(bytesMax, this.roomBytes) / this.#options.segmentBytes);
       obsolete -= Math.max(0, Math.min(keptMax, obsolete - this.#segmentsUpTo(above)));
     }
     if (obsolete === 0) return;

@@ -69,6 +69,7 @@ export function supplySnapshots(run: ScenarioRun, supply: Supply): () => void {
         kind: HEADS,
         rounds,
         trips: rounds.map(() => 0),
+        voter: { canVote: true, backlogMs: 0 },
         ...times,
         counters: {
           appliedIndex: 0,

@@ -1,0 +1,42 @@
+// Checks that the cluster decides commits whenever a quorum can vote, however far the states of its members are behind.
+//
+// The check trusts the network, so it fits only scenarios without partitions, lost frames or Byzantine delays.
+import { createCommittee, type Millis } from "@quorate/core";
+import type { Replica } from "../world/replica.ts";
+
+export class PauseWatch {
+  readonly #pauseMsMax: Millis;
+  /** The highest commit that any replica has decided, and the time since which a quorum could have decided another one. */
+  #decided = "";
+  #since: Millis = 0;
+  violation: string | undefined;
+
+  constructor(pauseMsMax: Millis) {
+    this.#pauseMsMax = pauseMsMax;
+  }
+
+  /** Call it regularly with the honest replicas. */
+  sample(replicas: readonly Replica[], now: Millis): void {
+    const running = replicas.flatMap(({ isPaused, machine, runtime }) =>
+      runtime === undefined || isPaused ? [] : { machine, runtime, status: runtime.status() },
+    );
+    const newest = Math.max(
+      ...running.map(({ machine, runtime }) => Math.max(runtime.epoch.epoch, machine.membership.epoch)),
+    );
+    const inEpoch = running.filter(({ runtime }) => runtime.epoch.epoch === newest && runtime.role === "member");
+    const voters = inEpoch.filter(({ runtime: { epoch, self }, status }) => {
+      return status.members[epoch.members.findIndex(({ number }) => number === self!.number)]!.canVote;
+    });
+    const stake = voters.reduce((sum, { runtime }) => sum + runtime.self!.stake, 0);
+    const hasQuorum = voters.length > 0 && stake >= createCommittee(voters[0]!.runtime.epoch).thresholds.quorum;
+    // The commands of a member with a backlog may be decided already.
+    const isAwaited = voters.some(
+      ({ machine, status }) => status.waitingBytes > 0 && status.commitIndex === machine.index,
+    );
+    const decided = `commit ${Math.max(...inEpoch.map(({ status }) => status.commitIndex))} of epoch ${newest}`;
+    if (!hasQuorum || !isAwaited || decided !== this.#decided) this.#since = now;
+    this.#decided = decided;
+    if (now > this.#since + this.#pauseMsMax)
+      this.violation ??= `a quorum could vote since ${this.#since.toFixed(0)} ms, but nothing followed ${decided} for ${this.#pauseMsMax} ms`;
+  }
+}

@@ -1,0 +1,163 @@
+// One member applies commits much more slowly than the others make them, and then the cluster needs that member.
+import type { Millis } from "@quorate/core";
+import type { TimedFault } from "../../fault/fault.ts";
+import type { ScenarioRun } from "../../run/scenario-run.ts";
+import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { defineScenario, equalStakes, type Scenario, type Violation } from "../scenario.ts";
+import { expectEvents, expectNote } from "./expect.ts";
+
+const SLOW = 2;
+const WRITER = 1;
+const VALUE = "v".repeat(1_000);
+const BLOCK_BYTES_MAX = 20_000;
+const DEATH_MS: Millis = 3_000;
+const END_MS: Millis = 7_000;
+const SAMPLE_MS: Millis = 10;
+
+const slowdown = (commitMs: Millis): TimedFault => ({
+  at: 0,
+  fault: { verb: "slow", member: SLOW, factor: 1, iterationMs: 0, syncMs: 0, commitMs, forMs: 10 * END_MS },
+});
+const DEATH: TimedFault = { at: DEATH_MS, fault: { verb: "crash", member: 0, power: false } };
+
+const noteLargest = (run: ScenarioRun, name: string, value: number): void =>
+  run.note(name, Math.max(value, run.notes.get(name) ?? 0));
+
+/** Writes through a quick member, and notes the longest time between two replies, and the writes before and after the death. */
+function write(run: ScenarioRun, repliedAt: Millis): void {
+  // The first writes of a new epoch show the pause before it.
+  const { epoch } = run.world.replicas[WRITER]!.machine.membership;
+  if (run.now >= run.scenario.chaosMs[0] || (epoch > 0 && run.world.replicas[WRITER]!.runtime!.status().round > 100))
+    return;
+  run.submit(WRITER, ["SET", "large", VALUE + run.clients.unique()], () => {
+    const period = run.now < run.clientsAt + DEATH_MS ? "writes before" : "writes afterwards";
+    run.note(period, (run.notes.get(period) ?? 0) + 1);
+    noteLargest(run, "longest pause", run.now - repliedAt);
+    write(run, run.now);
+  });
+}
+
+function watchBacklog(run: ScenarioRun): void {
+  const status = run.world.replicas[SLOW]!.runtime?.status();
+  if (status !== undefined) {
+    noteLargest(run, "bytes in memory", status.blockBytes);
+    noteLargest(run, "largest backlog", status.backlogBytes);
+    run.note(run.now < run.clientsAt + DEATH_MS ? "backlog at the death" : "last backlog", status.backlogBytes);
+    noteLargest(run, "reported as not voting", Number(run.now > 1_000 && !canVote(run)));
+  }
+  if (run.now < run.scenario.chaosMs[0]) run.after(SAMPLE_MS, () => watchBacklog(run));
+}
+
+const canVote = ({ world }: ScenarioRun): boolean =>
+  world.replicas[WRITER]!.runtime?.status().members[SLOW]?.canVote === true;
+
+const keepsWriting = (run: ScenarioRun): readonly Violation[] => [
+  ...expectNote(run, "longest pause", { most: 1_000 }),
+  ...expectNote(run, "bytes in memory", { most: 2 * BLOCK_BYTES_MAX }),
+  ...expectNote(run, "writes afterwards", { least: 40 }),
+];
+
+/** A write takes less than a third of this time. */
+const COMMIT_MS: Millis = 25;
+const TUNING = { blockBytesMax: BLOCK_BYTES_MAX, bulkBytesMax: 10_000, keepAliveMs: 100 };
+
+const slowSpare = defineScenario({
+  name: "slow-spare",
+  about: "a member keeps voting with a backlog in its log, and that backlog shrinks when another member has died",
+  delays: { kind: "constant", ms: 3 },
+  noticeMs: [20, 50],
+  tuning: TUNING,
+  workload: { ...DEFAULT_WORKLOAD, clients: 1, thinkMs: 200 },
+  faults: [slowdown(COMMIT_MS), DEATH],
+  chaosMs: [END_MS, END_MS],
+  pauseMsMax: 1_000,
+  script(run) {
+    run.after(200, () => write(run, run.now));
+    watchBacklog(run);
+  },
+  check: (run) => [
+    ...keepsWriting(run),
+    ...expectNote(run, "backlog at the death", { least: 5 * BLOCK_BYTES_MAX }),
+    ...expectNote(run, "last backlog", { most: 0.9 * run.notes.get("backlog at the death")! }),
+    ...expectNote(run, "reported as not voting", { most: 0 }),
+  ],
+});
+
+const BACKLOG_BYTES_MAX = 200_000;
+
+const shortcut: Scenario = {
+  ...slowSpare,
+  name: "shortcut",
+  about: "a slow member shortens its backlog by snapshots before it is full, and votes while it copies them",
+  tuning: { ...TUNING, backlogBytesMax: BACKLOG_BYTES_MAX, chunkBytes: 256 },
+  faults: [
+    slowdown(COMMIT_MS),
+    // Members count from the slow one, so this is member 0.
+    {
+      at: DEATH_MS,
+      fault: {
+        verb: "aim",
+        event: "snapshot-chosen",
+        times: 1,
+        faults: [{ at: 0, fault: { verb: "crash", member: 1, power: false } }],
+      },
+    },
+  ],
+  check: (run) => [
+    ...keepsWriting(run),
+    ...expectEvents(run, "shortcut-taken", 2),
+    ...expectNote(run, "largest backlog", { most: BACKLOG_BYTES_MAX - 1 }),
+    ...expectNote(run, "reported as not voting", { most: 0 }),
+  ],
+};
+
+export const SLOW_MEMBERS: readonly Scenario[] = [
+  slowSpare,
+  { ...slowSpare, name: "slow-spare-byzantine", stakes: equalStakes(4), fault: { crash: 0, byzantine: 1 } },
+  {
+    ...slowSpare,
+    name: "slow-spare-in-window",
+    about: `${slowSpare.about}, with a window`,
+    window: 9,
+    tuning: { ...TUNING, roundMs: 3 },
+  },
+  shortcut,
+  {
+    ...slowSpare,
+    name: "restart-with-backlog",
+    about: "a member restarts with a backlog that takes longer than a start may, and votes before it has applied it",
+    faults: [slowdown(100), { at: 800, fault: { verb: "reboot", member: SLOW } }, { ...DEATH, at: END_MS }],
+    chaosMs: [END_MS + 2_000, END_MS + 2_000],
+    check: (run) => expectNote(run, "longest pause", { most: 1_000 }),
+  },
+  {
+    ...slowSpare,
+    name: "full-backlog",
+    about: "a member whose backlog is full stops voting and says so, and the others continue",
+    tuning: { ...TUNING, backlogBytesMax: BLOCK_BYTES_MAX },
+    faults: [slowdown(COMMIT_MS)],
+    check: (run) => [
+      ...keepsWriting(run),
+      ...expectEvents(run, "backlog-full", 1),
+      ...expectNote(run, "largest backlog", { most: 3 * BLOCK_BYTES_MAX }),
+      ...expectNote(run, "reported as not voting", { least: 1 }),
+    ],
+  },
+  ...(["replace", "spare"] as const).map(
+    (change): Scenario => ({
+      ...slowSpare,
+      name: `${change}-waits-for-backlog`,
+      about:
+        "a new member gets the seat of a dead one only when the slow member can sign the last state within seconds",
+      spares: 1,
+      faults: [slowdown(COMMIT_MS), DEATH, { at: DEATH_MS + 100, fault: { verb: "change", change, member: 0 } }],
+      ending: { fates: [{ member: 0, fate: "down" }] },
+      chaosMs: [3 * END_MS, 3 * END_MS],
+      check: (run) => [
+        ...expectEvents(run, "change-delayed", 1),
+        ...expectEvents(run, "epoch-started", 3),
+        ...expectNote(run, "longest pause", { most: 3_000 }),
+      ],
+    }),
+  ),
+];
