@@ -1,4 +1,5 @@
 // What `in-one-piece.ts` bundles. The canaries are part of it, because they replace methods of the bundled classes.
+import { BACKLOG_CANARIES } from "./backlog-canaries.ts";
 import type { Canary } from "./canary.ts";
 import { DETOUR_CANARIES } from "./detour-canaries.ts";
 import { ENGINE_CANARIES } from "./engine-canaries.ts";
@@ -26,6 +27,7 @@ export const CANARIES: readonly Canary[] = [
   ...RIDER_CANARIES,
   ...WINDOW_CANARIES,
   ...DETOUR_CANARIES,
+  ...BACKLOG_CANARIES,
   ...LEVEL_CANARIES,
   ...SKIP_CANARIES,
   ...MACHINE_CANARIES,

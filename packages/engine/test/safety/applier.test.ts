@@ -9,7 +9,6 @@ import type { Progress } from "../../src/ports.ts";
 import { Backpressure } from "../../src/propose/backpressure.ts";
 
 const WAITS = ["lost-disk", "fatal-work", "vouchers", "snapshot", "log-replay"] as const;
-const nothing = (): undefined => undefined;
 const pointAt = (index: number): CommitPoint => ({ index, round: index }) as CommitPoint;
 
 /** A state machine whose next step the test chooses. */

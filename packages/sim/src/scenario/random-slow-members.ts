@@ -4,31 +4,41 @@ import { type AuthorIndex, type Millis, WINDOW_MAX, WINDOW_MEMBERS_MAX } from "@
 import { DEFAULT_TUNING, type TraceEvent } from "@quorate/engine";
 import { CHANGES, type Fault, type TimedFault } from "../fault/fault.ts";
 import { createRng, type Rng } from "../rng.ts";
+import type { ScenarioRun } from "../run/scenario-run.ts";
+import type { DelayModel } from "../world/delays.ts";
 import { inOrder } from "./random-faults.ts";
 import { randomMemberScenario } from "./random-members.ts";
 import { type RandomOptions, randomMachineScenario, randomScenario, roundMsOf } from "./random-scenario.ts";
 import type { Scenario } from "./scenario.ts";
 
 const KINDS = [randomScenario, randomMachineScenario, randomMemberScenario, randomMemberScenario];
+const COMMIT_MS_MAX: Millis = 120;
+const LOAD_BYTES = 100;
 const MARKS: readonly TraceEvent[] = ["shortcut-wanted", "snapshot-chosen", "shortcut-taken", "backlog-full"];
-/** The shortest time of the faults. A shortcut pays only for a backlog that takes about a second. */
-const CHAOS_MS_MIN: Millis = 2000;
+const DELAYS: readonly DelayModel[] = [
+  { kind: "constant", ms: 10 },
+  { kind: "even", from: 1, to: 20 },
+  { kind: "tail", base: 5, mean: 5 },
+];
+/** The time of the faults. It exceeds the longest pause, and a shortcut pays only for a backlog that takes about a second. */
+const CHAOS_MS: Millis = 4000;
 /** The longest pause of a quorum that can vote, apart from some rounds. It covers a keep-alive, and the end of a silent link. */
-const PAUSE_MS: Millis = 3000;
-const PAUSE_ROUNDS = 40;
+const PAUSE_MS: Millis = 1500;
+const PAUSE_ROUNDS = 10;
 
 export function randomSlowScenario(seed: number | string, options: RandomOptions = {}): Scenario {
   const rng = createRng(seed).fork("slow");
-  const drawn = rng.pick(KINDS)(seed, { replicas: rng.pick([3, 3, 4, 4, 5, 7]), rounds: 200, ...options });
+  const kind = rng.pick(KINDS)(seed, { replicas: rng.pick([3, 3, 3, 4, 4, 4, 5, 6]), rounds: 100, ...options });
+  // The faults last for seconds, which would be thousands of rounds in a local network.
+  const drawn: Scenario = { ...kind, delays: rng.pick(DELAYS), noticeMs: [50, 400] };
   const members = drawn.stakes.length;
   const mayHaveWindow = drawn.fault.byzantine === 0 && members <= WINDOW_MEMBERS_MAX;
   const window = mayHaveWindow && rng.chance(0.5) ? rng.pick([2 + rng.integer(WINDOW_MAX - 1), WINDOW_MAX, 4, 16]) : 1;
   const roundMs = roundMsOf(drawn);
-  const chaosMs = Math.max(CHAOS_MS_MIN, drawn.chaosMs[0]);
   const honest = rng.shuffle([...drawn.stakes.keys()].filter((member) => !drawn.adversaries.members.includes(member)));
   const slow = honest.slice(0, rng.pick([1, 1, 1, 2]));
   const slowdowns = slow.map((member): TimedFault => {
-    const commitMs = Math.min(200, rng.pick([2, 5, 20]) * Math.max(2, roundMs));
+    const commitMs = Math.min(COMMIT_MS_MAX, rng.pick([2, 4, 8]) * roundMs);
     const fault = {
       verb: "slow",
       member,
@@ -36,13 +46,13 @@ export function randomSlowScenario(seed: number | string, options: RandomOptions
       iterationMs: 0,
       syncMs: 0,
       commitMs,
-      forMs: 40 * chaosMs,
+      forMs: 40 * CHAOS_MS,
     } as const;
-    return { at: Math.round(rng.next() * chaosMs * 0.1), fault };
+    return { at: Math.round(rng.next() * CHAOS_MS * 0.1), fault };
   });
-  const blow = (member: AuthorIndex): Fault => randomBlow(drawn, member, chaosMs / 4, rng);
+  const blow = (member: AuthorIndex): Fault => randomBlow(drawn, member, CHAOS_MS / 4, rng);
   const timed = Array.from({ length: 1 + rng.integer(3) }, () => ({
-    at: Math.round((0.3 + 0.6 * rng.next()) * chaosMs),
+    at: Math.round((0.2 + 0.5 * rng.next()) * CHAOS_MS),
     fault: blow(slow[0]!),
   }));
   const aimed = Array.from({ length: rng.integer(3) }, (): TimedFault => {
@@ -60,16 +70,31 @@ export function randomSlowScenario(seed: number | string, options: RandomOptions
     disk: { ...drawn.disk, readMs: rng.pick([0.1, 2, 20]) },
     tuning: {
       ...drawn.tuning,
+      roundMs: 20,
       blockBytesMax: rng.pick([0, 5000, 5000, DEFAULT_TUNING.blockBytesMax]),
-      backlogBytesMax: rng.pick([20_000, 60_000, 200_000, DEFAULT_TUNING.backlogBytesMax]),
+      backlogBytesMax: rng.pick([5000, 20_000, 60_000, DEFAULT_TUNING.backlogBytesMax]),
     },
-    chaosMs: [chaosMs, Math.max(4 * chaosMs, drawn.chaosMs[1])],
+    workload: {
+      ...drawn.workload,
+      clients: Math.min(3, drawn.workload.clients),
+      thinkMs: 10,
+      timeoutMs: rng.pick([400, 1000]),
+    },
+    chaosMs: [CHAOS_MS, 4 * CHAOS_MS],
     faults: inOrder([...(isWatched ? [] : drawn.faults), ...slowdowns, ...timed, ...aimed]),
+    script: (run) => addLoad(run, honest.slice(slow.length), roundMs),
     ...(isWatched && {
       adversaries: { members: [], behaviours: [] },
       pauseMsMax: Math.ceil(PAUSE_MS + drawn.noticeMs[1] + PAUSE_ROUNDS * roundMs),
     }),
   };
+}
+
+/** Writes through the quick members in each round. The clients alone would leave no backlog, because they also wait at the slow ones. */
+function addLoad(run: ScenarioRun, members: readonly AuthorIndex[], roundMs: Millis): void {
+  if (members.length === 0 || run.now > CHAOS_MS) return;
+  run.submit(run.rng.pick(members), ["DEL", `load ${run.now}`.padEnd(LOAD_BYTES)]);
+  run.after(roundMs / 2, () => addLoad(run, members, roundMs));
 }
 
 /** Returns a fault for the time of a backlog at the member `slow`: the end of another member, of that one or of all, or a new epoch. */

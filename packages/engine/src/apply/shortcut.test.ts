@@ -1,0 +1,75 @@
+import { describe, expect, it } from "vitest";
+import { Shortcut, type ShortcutInputs } from "./shortcut.ts";
+
+/** A state whose copy is expected to take 5.75 s. */
+const STATE_BYTES = 100_000_000;
+const RETURNING = { stateBytes: STATE_BYTES, isUrgent: false, hasClients: false, hasSource: true };
+
+/** Returns a shortcut for which a backlog takes a millisecond for each unit of weight. */
+function measured(): Shortcut {
+  const shortcut = new Shortcut();
+  for (let slice = 0; slice < 20; slice++) shortcut.applied(20, 20);
+  return shortcut;
+}
+
+function wants(shortcut: Shortcut, now: number, weight: number, inputs: Partial<ShortcutInputs> = {}): boolean {
+  shortcut.decide(now, { ...RETURNING, weight, ...inputs });
+  return shortcut.isWanted;
+}
+
+function copy(shortcut: Shortcut, now: number, doneBytes: number): void {
+  shortcut.copied(now, {
+    commitIndex: 1,
+    bytes: STATE_BYTES,
+    doneBytes,
+    fetchedBytes: 0,
+    bytesPerSecond: 0,
+    sources: [],
+  });
+}
+
+describe("a shortcut", () => {
+  it.each([
+    { weight: 5700, inputs: {}, isWanted: false },
+    { weight: 5800, inputs: {}, isWanted: true },
+    { weight: 900, inputs: { stateBytes: 0 }, isWanted: true },
+    { weight: 15_700, inputs: { hasClients: true }, isWanted: false },
+    { weight: 15_800, inputs: { hasClients: true }, isWanted: true },
+    { weight: 5800, inputs: { hasClients: true, isUrgent: true }, isWanted: true },
+    { weight: 1e9, inputs: { hasSource: false }, isWanted: false },
+  ])("is wanted for a backlog of $weight ms with $inputs: $isWanted", ({ inputs, isWanted, weight }) => {
+    expect(wants(measured(), 0, weight, inputs)).toBe(isWanted);
+  });
+
+  it("is not wanted before the applier has been measured", () => {
+    expect(wants(new Shortcut(), 0, 1e9)).toBe(false);
+  });
+
+  it("stays wanted during a copy that is late, but still quicker than the backlog", () => {
+    const shortcut = measured();
+    wants(shortcut, 0, 10_000);
+    copy(shortcut, 0, 0);
+    copy(shortcut, 8000, STATE_BYTES / 2);
+    shortcut.decide(8000, undefined);
+    expect(shortcut.isWanted).toBe(true);
+  });
+
+  it("ends if the rest of the copy takes longer than the backlog, and then needs a longer backlog and a pause", () => {
+    const shortcut = measured();
+    wants(shortcut, 0, 10_000);
+    copy(shortcut, 0, 0);
+    copy(shortcut, 8000, STATE_BYTES / 3);
+    expect(shortcut.isWanted).toBe(false);
+    expect(wants(shortcut, 23_999, 1e9, { isUrgent: true })).toBe(false);
+    expect([23_000, 25_000].map((weight) => wants(shortcut, 24_000, weight))).toEqual([false, true]);
+  });
+
+  it("follows a successful one at once only if the backlog is near its limit", () => {
+    const shortcut = measured();
+    wants(shortcut, 0, 10_000);
+    copy(shortcut, 0, 0);
+    shortcut.ended(2000, true);
+    expect([wants(shortcut, 2000, 2100), wants(shortcut, 2000, 2100, { isUrgent: true })]).toEqual([false, true]);
+    expect([1900, 2100].map((weight) => wants(shortcut, 6000, weight))).toEqual([false, true]);
+  });
+});

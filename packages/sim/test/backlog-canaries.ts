@@ -1,0 +1,65 @@
+// Broken rules for slow members.
+import { Applier, Backpressure, EpochChain, EpochSupervisor, Shortcut } from "@quorate/engine/internals";
+import { findScenario } from "../src/scenario/registry.ts";
+import { defineScenario } from "../src/scenario/scenario.ts";
+import { DEFAULT_WORKLOAD } from "../src/workload/workload.ts";
+import { type Canary, replace, replaceGetter } from "./canary.ts";
+
+const named = (name: string) => () => findScenario(name, 1)!;
+const slowSpare = named("slow-spare");
+
+export const BACKLOG_CANARIES: readonly Canary[] = [
+  {
+    name: "vote-waits-for-state",
+    about: "a member makes no block while it has a backlog",
+    scenario: slowSpare,
+    sabotage: () =>
+      replaceGetter(Backpressure.prototype, "allowedAt", ({ isOn }) => (isOn ? Number.MAX_SAFE_INTEGER : 0)),
+    verdict: "no-progress",
+    report: /pause: a quorum could vote/,
+  },
+  {
+    name: "backlog-grows",
+    about: "a member that the quorum needs lets the cluster commit faster than it applies",
+    scenario: slowSpare,
+    sabotage() {
+      replace(Backpressure.prototype, "derived", () => undefined);
+      replaceGetter(Applier.prototype, "restsUntil", () => 0);
+      replace(Shortcut.prototype, "decide", () => undefined);
+    },
+    verdict: "no-progress",
+    report: /last backlog/,
+  },
+  {
+    name: "no-shortcut",
+    about: "a slow member copies no snapshot before its backlog is full",
+    scenario: named("shortcut"),
+    sabotage: () => replace(Shortcut.prototype, "decide", () => undefined),
+    verdict: "no-progress",
+    report: /largest backlog/,
+  },
+  {
+    name: "hasty-replacement",
+    about: "a new member gets its seat although the quorum of the old members is far behind",
+    scenario: named("replace-waits-for-backlog"),
+    sabotage: () => replace(EpochSupervisor.prototype, "laggingMembers", () => []),
+    verdict: "no-progress",
+    report: /longest pause/,
+  },
+  {
+    name: "endless-epoch",
+    about: "the members sign the end of an epoch, and never make its certificate",
+    scenario: () =>
+      defineScenario({
+        name: "idle-change",
+        about: "an operator changes the window of a cluster without clients",
+        workload: { ...DEFAULT_WORKLOAD, clients: 0 },
+        faults: [{ at: 0, fault: { verb: "window", rounds: 2 } }],
+        chaosMs: [500, 500],
+        boundMs: 2000,
+      }),
+    sabotage: () => replace(EpochChain.prototype, "assemble", () => undefined),
+    verdict: "no-progress",
+    report: /not quiet/,
+  },
+];
