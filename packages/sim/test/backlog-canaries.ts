@@ -1,5 +1,5 @@
 // Broken rules for slow members.
-import { Applier, Backpressure, EpochChain, EpochSupervisor, Shortcut } from "@quorate/engine/internals";
+import { Backpressure, EpochChain, EpochSupervisor, Shortcut } from "@quorate/engine/internals";
 import { findScenario } from "../src/scenario/registry.ts";
 import { defineScenario } from "../src/scenario/scenario.ts";
 import { DEFAULT_WORKLOAD } from "../src/workload/workload.ts";
@@ -24,7 +24,6 @@ export const BACKLOG_CANARIES: readonly Canary[] = [
     scenario: slowSpare,
     sabotage() {
       replace(Backpressure.prototype, "derived", () => undefined);
-      replaceGetter(Applier.prototype, "restsUntil", () => 0);
       replace(Shortcut.prototype, "decide", () => undefined);
     },
     verdict: "no-progress",

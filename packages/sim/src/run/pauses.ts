@@ -4,6 +4,9 @@
 import { createCommittee, type Millis } from "@quorate/core";
 import type { Replica } from "../world/replica.ts";
 
+/** Only a start works for longer than this without a break. The member cannot vote meanwhile. */
+const START_MS_MIN: Millis = 500;
+
 export class PauseWatch {
   readonly #pauseMsMax: Millis;
   /** The highest commit that any replica has decided, and the time since which a quorum could have decided another one. */
@@ -17,8 +20,10 @@ export class PauseWatch {
 
   /** Call it regularly with the honest replicas. */
   sample(replicas: readonly Replica[], now: Millis): void {
-    const running = replicas.flatMap(({ isPaused, machine, runtime }) =>
-      runtime === undefined || isPaused ? [] : { machine, runtime, status: runtime.status() },
+    const running = replicas.flatMap(({ isPaused, machine, runtime, workedMs }) =>
+      runtime === undefined || isPaused || workedMs > START_MS_MIN
+        ? []
+        : { machine, runtime, status: runtime.status() },
     );
     const newest = Math.max(
       ...running.map(({ machine, runtime }) => Math.max(runtime.epoch.epoch, machine.membership.epoch)),

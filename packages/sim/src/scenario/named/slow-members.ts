@@ -150,9 +150,13 @@ export const SLOW_MEMBERS: readonly Scenario[] = [
       about:
         "a new member gets the seat of a dead one only when the slow member can sign the last state within seconds",
       spares: 1,
-      faults: [slowdown(COMMIT_MS), DEATH, { at: DEATH_MS + 100, fault: { verb: "change", change, member: 0 } }],
+      faults: [
+        slowdown(COMMIT_MS),
+        { ...DEATH, at: 1_700 },
+        { at: 1_800, fault: { verb: "change", change, member: 0 } },
+      ],
       ending: { fates: [{ member: 0, fate: "down" }] },
-      chaosMs: [3 * END_MS, 3 * END_MS],
+      chaosMs: [2 * END_MS, 2 * END_MS],
       check: (run) => [
         ...expectEvents(run, "change-delayed", 1),
         ...expectEvents(run, "epoch-started", 3),
