@@ -216,7 +216,7 @@ export interface MemberReport {
   readonly recovers: boolean;
   /** Whether the member could vote now. One that is up cannot while it recovers, lacks recent blocks, or has a full backlog. */
   readonly canVote: boolean;
-  /** The member's backlog: the log time between the oldest and the newest commit that it has not applied yet. */
+  /** The log time that the member's unapplied commits span, or the time that it needs to apply them, if that is longer. */
   readonly backlogMs: number;
   /** The member's newest known round. */
   readonly round: number;

@@ -77,7 +77,7 @@ export class Shortcut {
     if (this.#reason === undefined) return;
     const { stateBytes, weight } = this.#reason;
     const expectedMs = this.#copyMsOf(stateBytes);
-    const copy = (this.#copy ??= { startedAt: now, stateBytes, applyMs: this.#applyMsOf(weight), totalMs: expectedMs });
+    const copy = (this.#copy ??= { startedAt: now, stateBytes, applyMs: this.applyMsOf(weight), totalMs: expectedMs });
     const elapsedMs = now - copy.startedAt;
     if (elapsedMs <= expectedMs) return;
     const totalMs = (elapsedMs * (bytes ?? Math.max(stateBytes, 2 * doneBytes))) / Math.max(1, doneBytes);
@@ -101,10 +101,11 @@ export class Shortcut {
   #pays(now: Millis, { hasClients, hasSource, isUrgent, stateBytes, weight }: ShortcutInputs): boolean {
     // No commit is applied during a copy. So copies that fail must leave time for the backlog, however long it is.
     if (!hasSource || (now < this.#pausesUntil && (this.#hasFailed || !isUrgent))) return false;
-    return this.#applyMsOf(weight) > this.#copyMsOf(stateBytes) + (hasClients && !isUrgent ? SAVED_MS_MIN : 0);
+    return this.applyMsOf(weight) > this.#copyMsOf(stateBytes) + (hasClients && !isUrgent ? SAVED_MS_MIN : 0);
   }
 
-  #applyMsOf(weight: number): Millis {
+  /** Returns the time that the applier needs for commits of this weight; 0 until it has been measured. */
+  applyMsOf(weight: number): Millis {
     return this.#applyMs < MEASURED_MS_MIN ? 0 : (weight * this.#applyMs) / Math.max(1, this.#appliedWeight);
   }
 

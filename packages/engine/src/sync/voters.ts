@@ -11,7 +11,7 @@ const LATE_MS: Millis = 5000;
 /** What a member says about its pace in each keep-alive. */
 export interface VoterReport {
   readonly canVote: boolean;
-  /** The log time between the oldest and the newest commit that the member has not applied yet. */
+  /** The log time that the member's backlog spans, or the time that the member needs to apply it, if that is longer. */
   readonly backlogMs: Millis;
 }
 

@@ -255,8 +255,9 @@ class InProcessCluster implements LocalCluster {
     const readyReplica = () => this.replicas.find((replica) => replica?.ready().ready === true);
     for (;;) {
       await this.#until(() => readyReplica() !== undefined);
-      const { error, value } = await tryCall(readyReplica()!, [name, ...words]);
-      if (error === undefined && value !== "PREPARING") return;
+      const outcome = await tryCall(readyReplica()!, [name, ...words]);
+      if (outcome.error === undefined && outcome.value !== "PREPARING") return;
+      const { error } = outcome;
       if (error !== undefined && error.code !== "PREPARING") throw error;
       // A replica refuses at once while it waits for a slow member.
       if (error !== undefined) await new Promise((resolve) => setTimeout(resolve, 250));
