@@ -45,6 +45,11 @@ describe("a shortcut", () => {
     expect(wants(new Shortcut(), 0, 1e9)).toBe(false);
   });
 
+  it("stays wanted during the search, until the backlog takes half as long as the copy", () => {
+    const shortcut = measured();
+    expect([5800, 2900, 2800, 2900].map((weight) => wants(shortcut, 0, weight))).toEqual([true, true, false, false]);
+  });
+
   it("stays wanted during a copy that is late, but still quicker than the backlog", () => {
     const shortcut = measured();
     wants(shortcut, 0, 10_000);
@@ -70,6 +75,7 @@ describe("a shortcut", () => {
     copy(shortcut, 0, 0);
     shortcut.ended(2000, true);
     expect([wants(shortcut, 2000, 2100), wants(shortcut, 2000, 2100, { isUrgent: true })]).toEqual([false, true]);
+    shortcut.decide(6000, undefined);
     expect([1900, 2100].map((weight) => wants(shortcut, 6000, weight))).toEqual([false, true]);
   });
 });

@@ -99,6 +99,8 @@ export class Shortcut {
   }
 
   #pays(now: Millis, { hasClients, hasSource, isUrgent, stateBytes, weight }: ShortcutInputs): boolean {
+    // The estimates waver, and each new search pins snapshots at the sources. So a search goes on unless the backlog has halved.
+    if (this.isWanted) return this.applyMsOf(weight) > this.#copyMsOf(stateBytes) / 2;
     // No commit is applied during a copy. So copies that fail must leave time for the backlog, however long it is.
     if (!hasSource || (now < this.#pausesUntil && (this.#hasFailed || !isUrgent))) return false;
     return this.applyMsOf(weight) > this.#copyMsOf(stateBytes) + (hasClients && !isUrgent ? SAVED_MS_MIN : 0);
