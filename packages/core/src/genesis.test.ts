@@ -49,9 +49,8 @@ describe("a genesis", () => {
 
   it("has an encoding that does not depend on the order of the object's properties", () => {
     const { limits, fault, members, counts, level, formatVersion, clusterId } = genesis;
-    const { allocatedBytesPerCommand, valueBytesMax, checkpointCommits, payloadBytesMax, weakDepth, gcDepth } = limits;
     const reordered: Genesis = {
-      limits: { allocatedBytesPerCommand, valueBytesMax, checkpointCommits, payloadBytesMax, weakDepth, gcDepth },
+      limits: Object.fromEntries(Object.entries(limits).toReversed()) as unknown as Genesis["limits"],
       fault: { byzantine: fault.byzantine, crash: fault.crash },
       members,
       counts,

@@ -159,3 +159,61 @@ it.runIf(atScale("all"))("a member pays for a script that a replica may have to 
   driver = new Driver({ ...options, time: driver.time });
   expect([1, 2, 0].map(pays)).toEqual([false, true, true]);
 });
+
+it("only a vote of the operators changes the step rate in Byzantine mode, and only within its bounds", () => {
+  const driver = new VoteDriver(BYZANTINE);
+  const line = "SETTING.SET step-rate 4000000";
+  const attempts = [line, `SETTING.SET rate-limit 1000000 step-rate 4000000`, `ONCE id ${line}`];
+  for (const attempt of attempts) expect(driver.cli(attempt)).toMatch(/only a vote of the operators/);
+  driver.cli(`TIMER.SET later 1 ${line}`);
+  driver.cli(`PANEL.SET others VOTERS ${operator.voter}`);
+  driver.cli(`VOTE.OPEN others change 60000 THEN 3 ${line}`);
+  driver.cli(operator.ballot(driver, 1, "yes"));
+  driver.time += 10;
+  driver.commit([]);
+  expect(driver.cli("SETTING.GET step-rate")).toBe("(integer) 2000000");
+  approve(driver, line);
+  driver.cli("SETTING.SET rate-limit 1000000");
+  expect(driver.cli("SETTING.GET step-rate")).toBe("(integer) 4000000");
+  approve(driver, "SETTING.SET step-rate 0");
+  expect(["step-rate", "rate-limit"].map((name) => driver.cli(`SETTING.GET ${name}`))).toEqual([
+    "(integer) 2000000",
+    "(integer) 1000000",
+  ]);
+  for (const steps of [199_999, 20_000_001])
+    expect(new Driver().cli(`SETTING.SET step-rate ${steps}`)).toMatch(/from 200000 to 20000000/);
+});
+
+it("the shares, the timers and the step limit follow the step rate, also after a restart or a snapshot", () => {
+  const driver = new VoteDriver(BYZANTINE);
+  approve(driver, "SETTING.SET step-rate 4000000");
+  const snapshot = driver.snapshot();
+  const copy = (store: MemoryStore): Driver => {
+    const other = new Driver({ ...BYZANTINE, store, time: driver.time });
+    other.machine.restore(snapshot.pieces, snapshot);
+    return other;
+  };
+  const store = new MemoryStore();
+  copy(store);
+  const replicas = [copy(new MemoryStore()), new Driver({ ...BYZANTINE, store, time: driver.time }), driver];
+  for (const replica of replicas) {
+    for (let at = 1; at <= 200; at++) replica.run("TIMER.SET", `t${at}`, String(at), "WORK", "100000");
+    replica.time += 200;
+    // Eleven seconds of a fifth of the rate.
+    expect(flood(replica, 1, 100_000)).toBe(88);
+    replica.author = 2;
+    expect(["t110", "t115"].map((name) => replica.cli(`TIMER.GET ${name}`) !== "(nil)")).toEqual([false, true]);
+    expect(replica.cli("WORK 4000000")).toContain("limit of 3200000 steps");
+  }
+  expect(new Set(replicas.map(({ machine }) => machine.digest)).size).toBe(1);
+});
+
+it("a new step rate applies from the next commit on, and does not lengthen a debt", () => {
+  const driver = new VoteDriver(BYZANTINE);
+  driver.cli("VOTE.OPEN system:operators change 60000 THEN 3 SETTING.SET step-rate 200000");
+  driver.author = 1;
+  // One and a half seconds of the old share, and above the step limit that follows from the new one.
+  expect(driver.commit([operator.ballot(driver, 1, "yes").split(" "), ["WORK", "600000"]])[1]).toEqual(OK);
+  driver.time += 600;
+  expect(driver.cli("WORK 600000")).toContain("limit of 200000 steps");
+});

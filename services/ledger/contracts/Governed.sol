@@ -25,6 +25,8 @@ abstract contract Governed {
     uint256 private constant SEATS_MIN = 4;
     uint256 private constant SEATS_MAX = 100;
     uint256 private constant GAS_PRICE_MAX = 10_000 gwei;
+    uint256 private constant STEP_RATE_MIN = 200_000;
+    uint256 private constant STEP_RATE_MAX = 20_000_000;
 
     address public owner;
     /// Light clients and weights rest on these two, so the owner cannot change them.
@@ -35,6 +37,7 @@ abstract contract Governed {
 
     event OwnershipTransferred(address indexed previousOwner, address indexed newOwner);
     event ParametersChanged(Parameters parameters);
+    event StepRateChanged(uint256 indexed steps);
     event Allowed(List indexed list, address indexed account, bool indexed isAllowed);
 
     error NotOwner();
@@ -43,6 +46,7 @@ abstract contract Governed {
     error SeatsOutOfBounds(uint256 least, uint256 most);
     error PeriodOutOfBounds(uint256 least, uint256 most);
     error GasPriceOutOfBounds(uint256 most);
+    error StepRateOutOfBounds();
     error ZeroAmount();
     /// The sender of this transaction must stay allowed. Otherwise no transaction could undo the change.
     error LocksOutSender();
@@ -114,6 +118,12 @@ abstract contract Governed {
         _parametersChanged();
     }
 
+    /// Sets the steps that all members together may use in a second. The replicas keep the rate: `SETTING.GET step-rate` reads it.
+    function setStepRate(uint256 steps) external onlyOwner {
+        require(steps >= STEP_RATE_MIN && steps <= STEP_RATE_MAX, StepRateOutOfBounds());
+        emit StepRateChanged(steps);
+    }
+
     function restrict(List list, bool isRestricted) external onlyOwner {
         if (list == List.Senders) _parameters.restrictsSenders = isRestricted;
         else _parameters.restrictsDeployers = isRestricted;
@@ -131,7 +141,7 @@ abstract contract Governed {
     function _parametersChanged() private {
         Parameters memory chosen = _parameters;
         require(chosen.seats >= SEATS_MIN && chosen.seats <= SEATS_MAX, SeatsOutOfBounds(SEATS_MIN, SEATS_MAX));
-        uint256 periodMax = unbondingSeconds / 2;
+        uint256 periodMax = unbondingSeconds >> 1;
         require(chosen.periodSeconds >= 1 && chosen.periodSeconds <= periodMax, PeriodOutOfBounds(1, periodMax));
         require(chosen.minGasPrice <= GAS_PRICE_MAX, GasPriceOutOfBounds(GAS_PRICE_MAX));
         require(chosen.minStake > 0, ZeroAmount());

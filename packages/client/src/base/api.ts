@@ -760,6 +760,7 @@ export type DiagnosticKind =
   | "default-user-open"
   | "import-mode"
   | "backups-missing"
+  | "step-rate"
   | "work-suspended"
   | "work-fatal"
   | "work-skipped"

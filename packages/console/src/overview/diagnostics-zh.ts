@@ -174,6 +174,10 @@ export function inChinese({ amount = 0, kind, members = [], wait }: Diagnostic, 
       "集群处于导入模式：不淘汰任何键，只有租户的键会过期",
       "请完成导入；如要放弃，以管理员身份运行 CONFIG SET import-mode no",
     ],
+    "step-rate": [
+      `限制写入的是步数速率而不是硬件：${self} 已用完它在每秒 ${amount} 步中的份额`,
+      "请把写入分散到所有成员；如要提高速率，请阅读 docs/step-rate.md",
+    ],
     "backups-missing": [
       "集群应有定时备份，但没有副本按时完成备份",
       "请为一个成员添加 backup 设置，或检查其日志；如不再需要备份，以管理员身份运行 SETTING.SET expect-backups no",

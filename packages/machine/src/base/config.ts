@@ -47,8 +47,8 @@ export interface MachineConfig {
    */
   readonly stepsPerCommit: number;
   /**
-   * The steps that the commands of all members may use in a second of log time, in Byzantine mode. Each member gets a share in
-   * proportion to its stake.
+   * The steps that the commands of all members may use in a second of log time, in Byzantine mode, unless a vote has set
+   * another step rate. Each member gets a share in proportion to its stake.
    */
   readonly stepsPerSecond: number;
   /**
@@ -134,7 +134,7 @@ export const DEFAULT_CONFIG: MachineConfig = {
   stepsPerByzantineCommand: 200_000,
   stepsPerQuery: 5_000_000,
   stepsPerCommit: 1_000_000,
-  stepsPerSecond: 2_000_000,
+  stepsPerSecond: DEFAULT_LIMITS.stepsPerSecond,
   bytesPerSecond: 8 * 1024 * 1024,
   allocatedBytesPerCommand: DEFAULT_LIMITS.allocatedBytesPerCommand,
   recordBytesPerCommand: 160 * 1024 * 1024,
@@ -167,14 +167,16 @@ export const DEFAULT_CONFIG: MachineConfig = {
  */
 export function configOf({
   allocatedBytesPerCommand,
+  stepsPerSecond,
   valueBytesMax,
-}: Pick<Limits, "allocatedBytesPerCommand" | "valueBytesMax">): MachineConfig {
+}: Pick<Limits, "allocatedBytesPerCommand" | "stepsPerSecond" | "valueBytesMax">): MachineConfig {
   const base = DEFAULT_CONFIG;
   const scaled = (limit: number): number => Math.ceil((limit * valueBytesMax) / base.valueBytesMax);
   const extraBytes = valueBytesMax - base.valueBytesMax;
   return {
     ...base,
     allocatedBytesPerCommand,
+    stepsPerSecond,
     valueBytesMax,
     commandBytesMax: scaled(base.commandBytesMax),
     partBytesMax: scaled(base.partBytesMax),

@@ -60,6 +60,11 @@ const WORDS = {
   commandRecordBytes: "ERR the command exceeds the limit of {0} bytes of records in memory; split it",
   commandScriptBytes: "ERR the command exceeds the limit of {0} bytes of scripts; split it",
   stepLimit: "ERR the step limit must be 0, or from {0} to {1}",
+  stepRate: "ERR the step rate must be 0, or from {0} to {1}",
+  stepRateNeedsVote:
+    "NOPERM in Byzantine mode, only a vote of the operators can change the step rate; attach the command to a vote of the panel '{0}'",
+  stepRateOfOwner:
+    "NOPERM in a ledger with stake, only the owner can change the step rate; call setStepRate of the staking contract",
   postponed: "POSTPONED the command does not fit into the commit budget; its author submits it again",
 
   // Large commands

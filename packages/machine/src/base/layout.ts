@@ -40,7 +40,7 @@ export const SMALL_RECORD_BYTES = 4096;
 export const META_KEY = "m";
 export const USED_STEPS_KEY = "w";
 export const USED_BYTES_KEY = "wb";
-export const BYTE_RATE_KEY = "wr";
+export const RATES_KEY = "wr";
 export const PAID_SCRIPTS_KEY = "ws";
 export const TURNS_KEYS = { background: "wtb", clocks: "wtc", timers: "wtt" } as const;
 /**

@@ -12,7 +12,7 @@ import { RESUME } from "../accounts/postponed.ts";
 import { COMPILED_BYTES_MAX, COMPILED_MAX } from "../accounts/script-handles.ts";
 import type { ByteString } from "../base/byte-string.ts";
 import type { MachineConfig } from "../base/config.ts";
-import { BYTE_RATE_KEY, PAID_SCRIPTS_KEY, USED_BYTES_KEY, USED_STEPS_KEY } from "../base/layout.ts";
+import { PAID_SCRIPTS_KEY, RATES_KEY, USED_BYTES_KEY, USED_STEPS_KEY } from "../base/layout.ts";
 import type { LoggedCommand } from "../base/logged-command.ts";
 import { Unpacker, varint } from "../base/packing.ts";
 import { checkBytes } from "../base/storable.ts";
@@ -99,20 +99,22 @@ class Use {
   }
 }
 
-/** The steps and bytes that a member may use in a second of log time. */
+/** The steps and bytes that a member, or all members together, may use in a second of log time. */
 interface Rates {
   readonly steps: number;
   readonly bytes: number;
 }
 
+const NO_RATES: Rates = { steps: 0, bytes: 0 };
+
 export class RateLimits {
   readonly #parts: RateLimitParts;
   /**
-   * The committee at the start of the commit, from which the members' rate limits were computed. `#bytesPerSecond` is the
-   * cluster's rate limit for bytes at that time.
+   * The committee at the start of the commit, from which the members' rate limits were computed. `#totalInForce` has the
+   * cluster's rates at that time.
    */
   #committee: Composition | undefined;
-  #bytesPerSecond = 0;
+  #totalInForce = NO_RATES;
   /** The rate limits of each member. Empty in crash mode. */
   #rates = new Map<MemberNumber, Rates>();
   readonly #steps: Use;
@@ -133,22 +135,29 @@ export class RateLimits {
     this.readRates();
   }
 
-  /** The bytes that all members together may write in a second of log time. */
-  get bytesPerSecond(): number {
-    const record = this.#parts.batch.peek(BYTE_RATE_KEY);
-    return record === undefined ? this.#parts.config.bytesPerSecond : new Unpacker(record).varint();
+  /** The rates of all members together, including a change that the current commit has made. */
+  get total(): Rates {
+    const { config } = this.#parts;
+    const { steps, bytes } = this.#stored;
+    return { steps: steps || config.stepsPerSecond, bytes: bytes || config.bytesPerSecond };
   }
 
-  /**
-   * The byte rate limit that applies to the current commit: the value that `bytesPerSecond` had when the commit began. Unlike
-   * `bytesPerSecond`, this getter does not read the store.
-   */
-  get bytesPerSecondInForce(): number {
-    return this.#bytesPerSecond;
+  /** The value that `total` had when the commit began; zero in crash mode. This getter does not read the store. */
+  get totalInForce(): Rates {
+    return this.#totalInForce;
   }
 
-  setBytesPerSecond(bytes: number): void {
-    this.#parts.batch.put(BYTE_RATE_KEY, varint(bytes));
+  /** Changes a rate of all members together, from the next commit on. 0 selects the rate with which the cluster has started. */
+  setTotal(change: Partial<Rates>): void {
+    const { steps, bytes } = { ...this.#stored, ...change };
+    this.#parts.batch.put(RATES_KEY, varint(steps) + varint(bytes));
+  }
+
+  get #stored(): Rates {
+    const record = this.#parts.batch.peek(RATES_KEY);
+    if (record === undefined) return NO_RATES;
+    const from = new Unpacker(record);
+    return { steps: from.varint(), bytes: from.varint() };
   }
 
   /**
@@ -160,7 +169,7 @@ export class RateLimits {
    */
   stepsPerSecondOf(author: MemberNumber): number {
     const own = author === NO_MEMBER ? undefined : this.#rates.get(author);
-    return own?.steps ?? this.#parts.config.stepsPerSecond / (this.#rates.size - 1);
+    return own?.steps ?? this.#totalInForce.steps / (this.#rates.size - 1);
   }
 
   /**
@@ -168,8 +177,12 @@ export class RateLimits {
    * then, so that the other half stays available for the member's commands.
    */
   spareAt(author: MemberNumber): Millis {
-    if (this.#rates.size === 0) return 0;
-    return Math.max(this.readyAt(author), this.#steps.readyAt(this.#payerFor(author), SAVED_MS / 2));
+    return Math.max(this.readyAt(author), this.halfOfStepsAt(author));
+  }
+
+  /** Returns the log time from which the member's token bucket of steps is at least half full, whatever its bytes. */
+  halfOfStepsAt(author: MemberNumber): Millis {
+    return this.#rates.size === 0 ? 0 : this.#steps.readyAt(this.#payerFor(author), SAVED_MS / 2);
   }
 
   /** Returns the log time from which the member's rate limits for steps and bytes let it run a command again. */
@@ -275,7 +288,10 @@ export class RateLimits {
 
   /**
    * Writes the members' token buckets to the state, and recomputes the rate limits. Call it at the end of each commit. A change
-   * of the members or of `bytesPerSecond` therefore takes effect from the next commit.
+   * of the members or of a rate therefore takes effect from the next commit.
+   *
+   * A bucket of steps keeps the time at which it is full. If it kept its tokens, a lower rate would turn the ordinary use of one
+   * second into a debt of up to a hundred.
    */
   seal(): void {
     const before = this.#rates;
@@ -295,18 +311,18 @@ export class RateLimits {
    * changed.
    */
   readRates(): boolean {
-    const { config, members } = this.#parts;
-    const { roster } = members;
-    const bytesPerSecond = roster.fault.byzantine === 0 ? 0 : this.bytesPerSecond;
-    if (roster === this.#committee && bytesPerSecond === this.#bytesPerSecond) return false;
+    const { roster } = this.#parts.members;
+    const before = this.#totalInForce;
+    const { steps, bytes } = roster.fault.byzantine === 0 ? NO_RATES : this.total;
+    if (roster === this.#committee && steps === before.steps && bytes === before.bytes) return false;
     this.#committee = roster;
-    this.#bytesPerSecond = bytesPerSecond;
+    this.#totalInForce = { steps, bytes };
     this.#rates = new Map();
     if (roster.fault.byzantine === 0) return true;
     const total = roster.members.reduce((sum, { stake }) => sum + stake, 0);
     const ratesOf = (stake: number, of: number): Rates => ({
-      steps: (config.stepsPerSecond * stake) / of,
-      bytes: (bytesPerSecond * stake) / of,
+      steps: (steps * stake) / of,
+      bytes: (bytes * stake) / of,
     });
     for (const { number, stake } of roster.members) this.#rates.set(number, ratesOf(stake, total));
     this.#rates.set(NO_MEMBER, ratesOf(SHARE_OF_NO_MEMBER, 1));

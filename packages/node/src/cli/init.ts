@@ -37,6 +37,8 @@ import {
   operatorsOf,
   REGIONS_HELP,
   region,
+  STEP_RATE_HELP,
+  stepRate,
   text,
   VALUE_MIB_HELP,
   valueMib,
@@ -126,6 +128,7 @@ The new cluster has the keys, users, locks, sessions, ledger and feature level o
 members. Its folder of each member also contains the backup, which the member reads at its first start.
 If this version no longer supports the level of the backup, the cluster gets the lowest supported level.
 Without --value-mib, the largest value has the same size as in the old cluster.
+A step rate that a vote has set is part of the backup, and replaces that of --step-rate.
 A backup has no settings of replicas: without --secure, the new cluster serves clients without TLS.
 It also makes no scheduled backups; if the old cluster had them, this command, explain and an alert say so.
 With --secure, the new administrator replaces a user of the same name in the backup. Add --authority with the
@@ -209,6 +212,7 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
         .default("fsync" as const),
     )
     .option("--value-mib <MiB>", VALUE_MIB_HELP, valueMib)
+    .option("--step-rate <steps>", STEP_RATE_HELP, stepRate)
     .option("--heap-mib <MiB>", HEAP_MIB_HELP, heapMib)
     .option("--json", JSON_HELP);
 }
@@ -238,6 +242,7 @@ async function createCluster(
     durability,
     secure,
     valueMib: options.valueMib,
+    stepRate: options.stepRate,
     heapMib: options.heapMib,
     ...content,
   });

@@ -14,7 +14,18 @@ import { readReplicaFiles } from "../config/replica-files.ts";
 import { hasStake, SERVERS, serversWith } from "../services/services.ts";
 import { type Context, commandName, type Io } from "./base/io.ts";
 import { describeLedger, servicesWithCandidates, servicesWithLedger, withChainId } from "./base/ledger-option.ts";
-import { JSON_HELP, list, REGIONS_HELP, region, text, VALUE_MIB_HELP, valueMib, wholeNumber } from "./base/options.ts";
+import {
+  JSON_HELP,
+  list,
+  REGIONS_HELP,
+  region,
+  STEP_RATE_HELP,
+  stepRate,
+  text,
+  VALUE_MIB_HELP,
+  valueMib,
+  wholeNumber,
+} from "./base/options.ts";
 import { columns, printWindow } from "./base/text.ts";
 import {
   checkPorts,
@@ -79,6 +90,7 @@ export function addLocal(program: Command, context: Context): void {
       wholeNumber(1, 2 ** 47),
     )
     .option("--value-mib <MiB>", VALUE_MIB_HELP, valueMib)
+    .option("--step-rate <steps>", STEP_RATE_HELP, stepRate)
     .option("--port-offset <n>", "add this to every port, for a second cluster", wholeNumber(0, PORT_OFFSET_MAX))
     .addOption(new Option("--no-restart", "do not restart a replica whose process ended").conflicts("inProcess"))
     .option("--in-process", "run all replicas in this process: faster to start, but none can be killed alone")

@@ -99,6 +99,8 @@ export interface NewClusterOptions {
   readonly durability: Durability;
   /** Size of the largest value; default: that of the backup, or 8 MiB. */
   readonly valueMib?: number | undefined;
+  /** The steps that all members together may use in a second in Byzantine mode. */
+  readonly stepRate?: number | undefined;
   /** The heap size of the replica with the smallest heap, in MiB. Default: what this host can give to each replica that it runs. */
   readonly heapMib?: number | undefined;
   readonly services?: Genesis["services"];
@@ -130,7 +132,7 @@ function checkHeapOption(heapMib: number, valueBytesMax: number = DEFAULT_LIMITS
 }
 
 async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
-  const { candidates = [], directory, members, fault, heapMib, regions, valueMib } = options;
+  const { candidates = [], directory, members, fault, heapMib, regions, stepRate, valueMib } = options;
   const keyed = [...members, ...candidates].map((member, at) => {
     return { ...member, key: makeKeyPair(), isMember: at < members.length };
   });
@@ -140,7 +142,10 @@ async function writeCluster(options: NewClusterOptions): Promise<Genesis> {
     fault,
   };
   const checked = createCommittee(committee);
-  const limits = valueMib === undefined ? {} : { valueBytesMax: valueMib * 2 ** 20 };
+  const limits = {
+    ...(valueMib !== undefined && { valueBytesMax: valueMib * 2 ** 20 }),
+    ...(stepRate !== undefined && { stepsPerSecond: stepRate }),
+  };
   if (heapMib !== undefined) checkHeapOption(heapMib, limits.valueBytesMax ?? options.backup?.valueBytesMax);
   const heapBytes = heapMib === undefined ? heapBytesOfMachine(options.isLocal ? keyed.length : 1) : heapMib * 2 ** 20;
   await makeFolders(directory, 0o777);

@@ -61,6 +61,14 @@ describe("quorate init", () => {
     expect(genesis.limits.valueBytesMax).toBe(32 * 1024 * 1024);
   });
 
+  it("writes the step rate to the genesis, and refuses one outside its bounds", async () => {
+    const dir = join(fresh(), "cluster");
+    const init = (steps: string) => run("init", "--members", THREE, "--dir", dir, "--step-rate", steps);
+    expect(await init("199999")).toMatchObject({ code: 2, stderr: expect.stringContaining("from 200000 to 20000000") });
+    expect((await init("4000000")).code).toBe(0);
+    expect((await readReplicaFiles(await load(dir, "a"))).genesis.limits.stepsPerSecond).toBe(4_000_000);
+  });
+
   it("restore keeps the size of the largest value, unless --value-mib gives another one", async () => {
     const root = fresh();
     const path = writeBackup();

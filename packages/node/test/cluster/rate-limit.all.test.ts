@@ -1,4 +1,5 @@
 // One client of a Byzantine cluster sends far more than the rate limit of its member allows.
+import type { ExplainReport } from "@quorate/client/api";
 import { RespClient } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { startProxy } from "@quorate/test-kit/proxy";
@@ -16,6 +17,14 @@ it("a pipeline above the rate limit gets replies and true rejections, while each
   const redis = await RespClient.connect(cluster.redisPort(0));
   const etcd = await TestClient.connect(cluster.etcdUrl(0));
 
+  const advice = new Set<string>();
+  async function explain(): Promise<void> {
+    const { diagnostics } = (await (await fetch(`${cluster.httpUrl(0)}/v1/explain`)).json()) as ExplainReport;
+    for (const { kind, todo } of diagnostics) if (kind === "step-rate") advice.add(todo);
+  }
+  await explain();
+  expect(advice.size).toBe(0);
+
   /** Sends the pipeline to a port, and returns the number of its rejections. */
   async function flood(port: number, key: string): Promise<number> {
     const flooder = await RespClient.connect(port);
@@ -29,6 +38,7 @@ it("a pipeline above the rate limit gets replies and true rejections, while each
         redis.run("SET", "redis", "v"),
         fetch(`${cluster.httpUrl(0)}/v1/kv/http`, PUT),
         etcd.put("etcd", "v"),
+        explain(),
       ]);
       expect([set, status]).toEqual(["OK", 200]);
     }
@@ -40,6 +50,7 @@ it("a pipeline above the rate limit gets replies and true rejections, while each
 
   const rejections = await flood(cluster.redisPort(0), "direct");
   expect(rejections).toBeGreaterThan(0);
+  expect([...advice]).toEqual([expect.stringContaining("SETTING.SET step-rate")]);
   const metrics = await (await fetch(`${cluster.httpUrl(0)}/metrics`)).text();
   expect(metrics).toMatch(new RegExp(`^quorate_overdue_commands_total\\S* ${rejections}$`, "m"));
   await flood(proxy.port, "proxied");

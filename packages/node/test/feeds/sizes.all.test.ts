@@ -1,7 +1,7 @@
 // The end of a commit appends the changes to their feeds. That work cannot be refused, because the writes are already final. If it
 // exceeded a limit, the feed would be suspended and lose them. These tests use the largest sizes under the lowest allocation limit.
 import { ALLOCATED_BYTES_MIN } from "@quorate/core";
-import { configOf, printReply } from "@quorate/machine";
+import { configOf, DEFAULT_CONFIG, printReply } from "@quorate/machine";
 import { SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { Chance } from "../../../../services/redis/test/module/compare/chance.ts";
@@ -12,7 +12,9 @@ const MIB = 2 ** 20;
 const TIMEOUT_MS = 600_000;
 
 const newDriver = (valueBytesMax = 8 * MIB): FeedDriver =>
-  new FeedDriver({ config: configOf({ allocatedBytesPerCommand: ALLOCATED_BYTES_MIN, valueBytesMax }) });
+  new FeedDriver({
+    config: configOf({ ...DEFAULT_CONFIG, allocatedBytesPerCommand: ALLOCATED_BYTES_MIN, valueBytesMax }),
+  });
 const smallWrites = (count: number): Words => [
   "MSET",
   ...Array.from({ length: count }, (_, at) => [`in:${at}`, "v"]).flat(),

@@ -14,6 +14,7 @@ import { findInMembers } from "./explain-members.ts";
 import { findInObserver } from "./explain-observer.ts";
 import { explainSpace, findInReplica } from "./explain-replica.ts";
 import { findInSnapshot } from "./explain-snapshot.ts";
+import { findInStepRate } from "./explain-step-rate.ts";
 import { findInWindow } from "./explain-window.ts";
 import { findWait, isHeld } from "./waits.ts";
 
@@ -47,9 +48,8 @@ function findInOwnCluster(input: ExplainInput): Diagnostic[] {
   // A member that runs no epoch knows no rounds and no quorum.
   if (input.wait === "epoch-state" && !input.status.ready) return [...findWait(input), ...explainSpace(input)];
   const inCluster = [findWait, findInReplica, findInMembers, findInWindow, findInLearners, findInSpares, findInLevel];
-  return [...inCluster, findInUsers, findImport, findInBackups, findInWork, findSkippedWork, findInFeeds].flatMap(
-    (findIn) => findIn(input),
-  );
+  const inState = [findInUsers, findImport, findInBackups, findInWork, findSkippedWork, findInFeeds, findInStepRate];
+  return [...inCluster, ...inState].flatMap((findIn) => findIn(input));
 }
 
 /**

@@ -3,7 +3,15 @@
 //
 //   putObserver ──► observer ◄──seatMembers──► member ──seatMembers──► removed
 //                      └──removeObserver──► removed
-import { createCommittee, type EpochMember, type FaultBounds, type MemberNumber } from "@quorate/core";
+import {
+  createCommittee,
+  type EpochMember,
+  type FaultBounds,
+  invariant,
+  type MemberNumber,
+  STEP_RATE_MAX,
+  STEP_RATE_MIN,
+} from "@quorate/core";
 import { SIGNATURE_STEPS } from "../../accounts/budget.ts";
 import type { Membership } from "../../run/host.ts";
 import type { KernelContext } from "../../run/kernel-context.ts";
@@ -39,6 +47,10 @@ export const membershipOf = (context: KernelContext): Membership => ({
     const { levels } = context;
     const { epoch, members } = context.members.roster;
     if (level > context.level && levels.lacking(members, level).length === 0) levels.raise(level, epoch);
+  },
+  setStepRate(steps) {
+    invariant(steps >= STEP_RATE_MIN && steps <= STEP_RATE_MAX, "the step rate is out of bounds");
+    context.rateLimits.setTotal({ steps });
   },
 });
 

@@ -1,6 +1,7 @@
 // The settings that are part of the replicated state, because all replicas must apply the same limits. `CONFIG SET maxmemory` of the
 // Redis server uses these commands too.
 
+import { OPERATORS_PANEL, STEP_RATE_MAX, STEP_RATE_MIN } from "@quorate/core";
 import { STEP_LIMIT_MIN } from "../../access/step-limits.ts";
 import { STEP_LIMIT_MAX } from "../../accounts/budget.ts";
 import { rangedInteger, word } from "../../base/arguments.ts";
@@ -83,9 +84,23 @@ const SETTINGS: readonly Setting[] = [
   {
     name: "rate-limit",
     valueCount: 1,
-    get: ({ rateLimits }) => integer(rateLimits.bytesPerSecond),
+    get: ({ rateLimits }) => integer(rateLimits.total.bytes),
     set({ rateLimits }, [bytes]) {
-      rateLimits.setBytesPerSecond(rangedInteger(bytes!, BYTES_PER_SECOND_MIN, BYTES_PER_SECOND_MAX));
+      rateLimits.setTotal({ bytes: rangedInteger(bytes!, BYTES_PER_SECOND_MIN, BYTES_PER_SECOND_MAX) });
+    },
+  },
+  {
+    name: "step-rate",
+    valueCount: 1,
+    get: ({ rateLimits }) => integer(rateLimits.total.steps),
+    set({ access, isByzantine, members, rateLimits }, [steps]) {
+      // The rate bounds the harm of a Byzantine member, and such a member can log a command of an administrator.
+      if (members.areSelected) throw errors.stepRateOfOwner();
+      if (isByzantine && !access.isApprovedBy(OPERATORS_PANEL)) throw errors.stepRateNeedsVote(OPERATORS_PANEL);
+      const outOfRange = () => errors.stepRate(STEP_RATE_MIN, STEP_RATE_MAX);
+      rateLimits.setTotal({
+        steps: steps === "0" ? 0 : rangedInteger(steps!, STEP_RATE_MIN, STEP_RATE_MAX, outOfRange),
+      });
     },
   },
   {
@@ -146,7 +161,7 @@ export const settingCommands: BuiltInFamily = {
       flags: ["readonly", "fast"],
       keys: NO_KEYS,
       summary:
-        "Returns a setting of the cluster. `memory-limit` returns the limit in bytes, the eviction policy, the current size of the keys and values, and the number of evicted keys; a key counts with its name, its value and 64 bytes. `step-limit` returns the limit of the calling user, and the setting of the cluster. In Byzantine mode, the default step limit depends on the member's stake, and a read shows the limit of an average member. `rate-limit` returns the bytes per second, and `import-mode` and `expect-backups` yes or no. `notify-keyspace-events` returns its flags, or null by default.",
+        "Returns a setting of the cluster. `memory-limit` returns the limit in bytes, the eviction policy, the current size of the keys and values, and the number of evicted keys; a key counts with its name, its value and 64 bytes. `step-limit` returns the limit of the calling user, and the setting of the cluster. In Byzantine mode, the default step limit depends on the member's stake, and a read shows the limit of an average member. `rate-limit` returns the bytes per second, `step-rate` the steps per second, and `import-mode` and `expect-backups` yes or no. `notify-keyspace-events` returns its flags, or null by default.",
       syntax: `SETTING.GET <${NAMES.join(" | ")}>`,
       examples: [
         { run: "SET a 1", reply: "OK" },
@@ -169,13 +184,14 @@ export const settingCommands: BuiltInFamily = {
       rules: { alias: "config|set" },
       keys: NO_KEYS,
       summary:
-        "Changes a setting on all replicas. Further settings may follow, each with its values. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `KEEP` leaves the limit or the policy as it is. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. The share of each member is proportional to its stake. `import-mode yes` suspends eviction, and the expiry of keys that belong to no tenant, while another server is the source of the data. `notify-keyspace-events` selects keyspace notifications with the flags of Redis; by default, clients get those to whose channels they subscribe by name. `expect-backups no` ends the warning that scheduled backups are missing; a replica that makes them turns the setting on. The permission rule `+config|set` covers this command too.",
-      syntax: `SETTING.SET {memory-limit {bytes | KEEP} <${EVICTION_POLICIES.join(" | ")} | KEEP> | step-limit steps | rate-limit bytes | import-mode <yes | no> | notify-keyspace-events {flags | DEFAULT} | expect-backups <yes | no>}`,
+        "Changes a setting on all replicas. Further settings may follow, each with its values. `memory-limit` limits the size of the keys and values; 0 means no limit. Above the limit, the policy `noeviction` refuses commands that add data. The other policies remove keys from random samples: the least recently used (`lru`), the least frequently used (`lfu`), those that expire first (`ttl`), or any. `volatile` policies remove only keys with an expiry, and no policy removes a lock. `KEEP` leaves the limit or the policy as it is. `step-limit` limits the work of one command, script or transaction; 0 selects the default, and `USER.SET` sets a lower limit for one user. A step takes about half a microsecond. In Byzantine mode, `rate-limit` limits the bytes that all members together may write in a second, from the next commit on. `step-rate` limits their steps in the same way; 0 selects the rate of the genesis, and in Byzantine mode a change needs a vote of the operators. The share of each member is proportional to its stake. `import-mode yes` suspends eviction, and the expiry of keys that belong to no tenant, while another server is the source of the data. `notify-keyspace-events` selects keyspace notifications with the flags of Redis; by default, clients get those to whose channels they subscribe by name. `expect-backups no` ends the warning that scheduled backups are missing; a replica that makes them turns the setting on. The permission rule `+config|set` covers this command too.",
+      syntax: `SETTING.SET {memory-limit {bytes | KEEP} <${EVICTION_POLICIES.join(" | ")} | KEEP> | step-limit steps | rate-limit bytes | step-rate steps | import-mode <yes | no> | notify-keyspace-events {flags | DEFAULT} | expect-backups <yes | no>}`,
       examples: [
         { run: "SETTING.SET memory-limit 1000000 allkeys-lru", reply: "OK" },
         { run: "SETTING.SET memory-limit 2000000 KEEP", reply: "OK" },
         { run: "SETTING.SET memory-limit 0 noeviction", reply: "OK" },
         { run: "SETTING.SET rate-limit 1000000", reply: "OK" },
+        { run: "SETTING.SET step-rate 4000000", reply: "OK" },
         { run: "SETTING.SET step-limit 1000000", reply: "OK" },
         { run: "SETTING.GET step-limit", reply: "1) (integer) 1000000\n2) (integer) 1000000" },
         { run: "SETTING.SET step-limit 0", reply: "OK" },

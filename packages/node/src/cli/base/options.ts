@@ -1,6 +1,15 @@
 // Parsers of option values, shared by the verbs.
 import { InvalidArgumentError } from "@commander-js/extra-typings";
-import { DEFAULT_LIMITS, isRegion, type Operators, REGIONS, type RegionName, VALUE_BYTES_MAX } from "@quorate/core";
+import {
+  DEFAULT_LIMITS,
+  isRegion,
+  type Operators,
+  REGIONS,
+  type RegionName,
+  STEP_RATE_MAX,
+  STEP_RATE_MIN,
+  VALUE_BYTES_MAX,
+} from "@quorate/core";
 import { parseAddress } from "@quorate/server";
 import { nearest } from "../../config/nearest.ts";
 import { UsageError } from "./exit-code.ts";
@@ -34,6 +43,9 @@ const VALUE_MIB_MIN = DEFAULT_LIMITS.valueBytesMax / 2 ** 20;
 const VALUE_MIB_MAX = VALUE_BYTES_MAX / 2 ** 20;
 export const VALUE_MIB_HELP: string = `size of the largest value, up to ${VALUE_MIB_MAX}; the limits of commands grow with it (default: ${VALUE_MIB_MIN})`;
 export const valueMib: (value: string) => number = wholeNumber(VALUE_MIB_MIN, VALUE_MIB_MAX);
+
+export const STEP_RATE_HELP: string = `Byzantine mode: steps a second of all members together; a vote can change it later (default: ${DEFAULT_LIMITS.stepsPerSecond})`;
+export const stepRate: (value: string) => number = wholeNumber(STEP_RATE_MIN, STEP_RATE_MAX);
 
 export const HEAP_MIB_HELP =
   "heap of the smallest replica, from 512; it limits the memory of a command (default: what fits this machine)";

@@ -50,6 +50,7 @@ export interface LocalClusterRequest extends ServerFlags {
   readonly regions?: readonly RegionName[] | undefined;
   readonly durability?: Durability | undefined;
   readonly valueMib?: number | undefined;
+  readonly stepRate?: number | undefined;
   readonly services?: Genesis["services"];
   /**
    * Whether to create an administrator that signs with a private key. In Byzantine mode, that key is also the only voter of the
@@ -144,7 +145,7 @@ export function flagsOf(
 }
 
 async function createCluster(request: LocalClusterRequest): Promise<Genesis> {
-  const { directory, durability = "fsync", regions, valueMib, services } = request;
+  const { directory, durability = "fsync", regions, stepRate, valueMib, services } = request;
   // The members of a ledger usually do not trust each other.
   const hasLedger = services?.["ledger"] !== undefined;
   const {
@@ -162,7 +163,7 @@ async function createCluster(request: LocalClusterRequest): Promise<Genesis> {
   const operators = key && byzantine > 0 ? { keys: [toHex(key.publicKey)], threshold: 1 } : undefined;
   const users = key && [keyAdministrator("admin", key)];
   const options = { directory, members, candidates, fault, durability, valueMib, services, operators, users };
-  const genesis = await makeCluster({ ...options, regions, isLocal: true });
+  const genesis = await makeCluster({ ...options, regions, stepRate, isLocal: true });
   if (key !== undefined) await writePrivateKey(join(directory, ADMIN_KEY_FILE), key.privateKey);
   for (const { name } of candidates) await writeProgress(join(directory, name), { invitation: "", isJoined: true });
   return genesis;
@@ -192,6 +193,7 @@ function checkRequest(
     ["crash", request.crash, fault.crash],
     ["admin", request.admin, users !== undefined],
     ["value-mib", request.valueMib, limits.valueBytesMax / 2 ** 20],
+    ["step-rate", request.stepRate, limits.stepsPerSecond],
   ] as const;
   const problems = flags.flatMap(([key, requested, existing]): ConfigProblem[] => {
     if (requested === undefined || requested === existing) return [];

@@ -12,10 +12,11 @@ export type Change =
 
 const FROM = "Sd";
 const TO = "Se";
-const [PARAMETERS_CHANGED, CANDIDATE_CHANGED, ALLOWED] = [
+const [PARAMETERS_CHANGED, CANDIDATE_CHANGED, ALLOWED, STEP_RATE_CHANGED] = [
   `ParametersChanged(${PARAMETERS_TYPE})`,
   "CandidateChanged(address)",
   "Allowed(uint8,address,bool)",
+  "StepRateChanged(uint256)",
 ].map((event) => BigInt(hashSignature(event)));
 
 const addressIn = (topic: bigint): Address => `0x${topic.toString(16).padStart(40, "0")}`;
@@ -35,6 +36,7 @@ export function noteEvents(ledger: Ledger, logs: readonly Log[]): void {
     if (event === PARAMETERS_CHANGED) note(ledger, { kind: "parameters" });
     if (event === CANDIDATE_CHANGED) note(ledger, { kind: "candidate", account: addressIn(first) });
     if (event === ALLOWED) note(ledger, { kind: "allowed", list: Number(first), account: addressIn(second) });
+    if (event === STEP_RATE_CHANGED) ledger.context.membership.setStepRate(Number(first));
   }
 }
 

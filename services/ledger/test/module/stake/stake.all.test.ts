@@ -1,4 +1,5 @@
 // The selection and the contract together, in one machine.
+import { STEP_RATE_MAX, STEP_RATE_MIN } from "@quorate/core";
 import { type AbiValue, encodeCall, fromBigInt, type Hex, TRANSACTION_GAS_MAX, toHex } from "@quorate/evm";
 import { fastDigester, MemoryStore, printReply, type Reply, restoreAsNew } from "@quorate/machine";
 import { clusterOf, encoded } from "@quorate/test-kit/driver";
@@ -432,6 +433,21 @@ describe("the contract", () => {
     expect(replies.map(({ kind }) => kind)).toEqual(["array", "array"]);
     expect(() => driver.transact(owner, { to: BURNED })).toThrow("underpriced");
     expect(driver.rpc("eth_gasPrice")).toBe("0x7");
+  });
+
+  it("lets only the owner set the step rate, within the bounds of the genesis", () => {
+    const driver = new StakeDriver();
+    const set = (steps: number, wallet = driver.owner) => driver.call(wallet, "setStepRate(uint256)", [steps]);
+    const rate = () => Number(driver.cli("SETTING.GET step-rate").replace("(integer) ", ""));
+    expect(set(4_000_000, driver.party("r8").wallet)).toBe("NotOwner");
+    expect(driver.cli("SETTING.SET step-rate 4000000")).toContain("only the owner");
+    for (const steps of [0, STEP_RATE_MIN - 1, STEP_RATE_MAX + 1]) expect(set(steps)).toBe("StepRateOutOfBounds");
+    expect(rate()).toBe(2_000_000);
+    for (const steps of [STEP_RATE_MIN, STEP_RATE_MAX]) expect([set(steps), rate()]).toEqual(["ok", steps]);
+    // A call that is only simulated changes nothing.
+    const data = toHex(encodeCall("setStepRate(uint256)", [STEP_RATE_MIN]));
+    driver.rpc("eth_call", { from: driver.owner.address, to: VALIDATORS, data }, "latest");
+    expect(rate()).toBe(STEP_RATE_MAX);
   });
 
   it("raises the feature level of the owner when all members support it", () => {
