@@ -91,6 +91,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/search.md": ["services/search/test/module/docs.test.ts"],
   "docs/server.md": ["scripts/pack.all.test.ts", GUIDES],
   "docs/stake.md": ["packages/node/test/cli/stake-page.all.test.ts"],
+  "docs/step-rate.md": ["services/ledger/test/cli.all.test.ts"],
   "docs/tenants.md": [REDIS_PAGES],
   "docs/tls.md": ["packages/node/test/cli/tls-page.all.test.ts", GUIDES],
   "docs/traces.md": ["services/ledger/test/programs/tools.all.test.ts"],

@@ -52,7 +52,7 @@ abstract contract Governed {
     error LocksOutSender();
 
     modifier onlyOwner() {
-        require(msg.sender == owner || msg.sender == SYSTEM, NotOwner());
+        _checkOwner();
         _;
     }
 
@@ -141,12 +141,17 @@ abstract contract Governed {
     function _parametersChanged() private {
         Parameters memory chosen = _parameters;
         require(chosen.seats >= SEATS_MIN && chosen.seats <= SEATS_MAX, SeatsOutOfBounds(SEATS_MIN, SEATS_MAX));
-        uint256 periodMax = unbondingSeconds >> 1;
+        uint256 periodMax = unbondingSeconds / 2;
         require(chosen.periodSeconds >= 1 && chosen.periodSeconds <= periodMax, PeriodOutOfBounds(1, periodMax));
         require(chosen.minGasPrice <= GAS_PRICE_MAX, GasPriceOutOfBounds(GAS_PRICE_MAX));
         require(chosen.minStake > 0, ZeroAmount());
         _checkSender();
         emit ParametersChanged(chosen);
+    }
+
+    /// Each use of a modifier copies its code, and the contract is near the size limit.
+    function _checkOwner() private view {
+        require(msg.sender == owner || msg.sender == SYSTEM, NotOwner());
     }
 
     function _checkSender() private view {

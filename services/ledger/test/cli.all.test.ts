@@ -140,3 +140,30 @@ it("the command of docs/ledger.md blocks a sender when the operator approves", a
   await quorate("vote", "cast", "1", "yes", "--key", key, "--url", url);
   await expect(rpc(url, "eth_sendRawTransaction", alice.sign({ to: COUNTER }).raw)).rejects.toThrow("not authorized");
 });
+
+it("the commands of docs/step-rate.md change the rate on all members, and the batch of docs/ledger.md runs", async () => {
+  const alice = new Wallet(1);
+  const key = join(temporaryDirectory("operator"), "operator.pem");
+  const operators = [(await quorate("key", "make", key)).stdout.trim()];
+  const cluster = await startProcessCluster({ replicas: 4, byzantine: 1, ledger: ledgerOf([alice]), operators });
+  const urls = [0, 1, 2, 3].map((at) => cluster.httpUrl(at));
+  const blockOf = (page: string, start: string): string => {
+    const text = readFileSync(new URL(`../../../docs/${page}`, import.meta.url), "utf8");
+    return text.slice(text.indexOf(start)).split("\n```")[0]!;
+  };
+  const names: Readonly<Record<string, string>> = { ID: "1", "operator.key": key };
+  for (const line of blockOf("step-rate.md", "quorate vote open").split("\n")) {
+    const [, ...words] = line.match(/"[^"]*"|\S+/g)!.map((word) => names[word] ?? word.replaceAll('"', ""));
+    const [verb = "", ...rest] = words;
+    const flags = ["--url", urls.join(",")];
+    const all = verb === "call" ? [verb, ...flags, ...rest] : [...words, ...flags];
+    await quorate(...all);
+  }
+  for (const url of urls)
+    expect((await quorate("call", "--url", url, "SETTING.GET", "step-rate")).stdout).toContain("4000000");
+
+  const source = blockOf("ledger.md", "const batch").replace("http://127.0.0.1:8001", urls[0]!);
+  const send = new Function("signedTransactions", `return (async () => { ${source}; return response.json(); })()`);
+  const answers = await send([0, 1, 2].map(() => alice.sign({ to: COUNTER }).raw));
+  expect(answers).toMatchObject([0, 1, 2].map((id) => ({ id, result: { status: "0x1" } })));
+});
