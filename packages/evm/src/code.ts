@@ -1,7 +1,8 @@
 // Bytecode, with tables that are filled on first use. A host may share one `Code` between transactions, so the tables differ between
 // replicas. Therefore the build does not count this file: gas pays for the size of the code, and for each operand that it pushes.
 import { uncounted } from "@quorate/counters";
-import { type Address, NO_BYTES, padded, toBigInt, toHex } from "./bytes.ts";
+import { type Address, NO_BYTES, toHex } from "./bytes.ts";
+import { wordIn } from "./words.ts";
 
 export const CODE_BYTES_MAX = 24_576;
 export const initCodeBytesMax = ({
@@ -13,8 +14,8 @@ export const initCodeBytesMax = ({
 export const DELEGATION_PREFIX = "0xef0100";
 
 /**
- * The bytes of memory that the lookup tables of a `Code` take at most for each byte of bytecode. Each byte has one element in the
- * cache of decoded PUSH operands, and every second byte can be the operand of a PUSH1, which is cached as a bigint.
+ * The bytes of memory that the lookup tables of a `Code` take at most for each byte of bytecode. Every second byte can be the
+ * operand of a PUSH1, which is cached as a bigint.
  */
 const TABLE_BYTES = 20;
 
@@ -57,14 +58,15 @@ export class Code {
   }
 
   /**
-   * The cache of the decoded operands of PUSH instructions, indexed by their position in the bytecode. `decodeOperand` fills it.
+   * The cache of the decoded operands of PUSH instructions, indexed by half their position in the bytecode, because two
+   * operands are at least two bytes apart. `decodeOperand` fills it.
    */
   get operands(): (bigint | undefined)[] {
-    return (this.#operands ??= new Array(this.bytes.length + 1));
+    return (this.#operands ??= new Array((this.bytes.length >> 1) + 1));
   }
 
   decodeOperand(at: number, length: number): bigint {
-    return (this.operands[at] = uncounted(() => toBigInt(padded(this.bytes, at, length))));
+    return (this.operands[at >> 1] = uncounted(() => wordIn(this.bytes, at, length)));
   }
 }
 
