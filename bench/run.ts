@@ -9,7 +9,7 @@
 //   npm run bench -- rates             writes and reads, also through the proxy, compared with etcd and Redis
 //   npm run bench -- etcd              the etcd API compared with etcd: rates, and the pause after a kill
 //   npm run bench -- jobs              BullMQ jobs compared with Redis
-//   npm run bench -- ledger            ERC-20 transfers and swaps compared with SET and with CometBFT
+//   npm run bench -- ledger            ERC-20 transfers and swaps, also through one URL and in batches, compared with CometBFT
 //   npm run bench -- bridge            the time of a message between two ledgers
 //   npm run bench -- restart           the restart and the memory of a member, compared with etcd and Redis
 //
@@ -38,6 +38,7 @@
 //   npm run bench -- flood             writes of three members in signed-command mode while the fourth one floods, three runs
 //   npm run bench -- encryption        writes with and without encryption at rest, five pairs of runs (`encryption 1`: one pair)
 //   npm run bench -- archive           writes with and without the archive of commits, its size and its replay, five pairs of runs
+//   npm run bench -- steps             CPU time of a step in the slowest transactions of the ledger
 //   npm run bench -- votes             CPU time of a ballot compared with that of a SET, three runs
 //   npm run bench -- background        the longest write during expiry, eviction, a backup and more, five runs
 //                                      (`background 1 PATH`: another version)
@@ -117,6 +118,7 @@ const sections: Sections = {
     const { benchExecution, benchSteps } = await import("../packages/evm/test/programs/bench.ts");
     return several({ execution: await benchExecution(), steps: benchSteps() });
   },
+  steps: async () => (await import("./micro/steps.ts")).benchLedgerSteps(),
   disk: (keys) => benchDisk(Number(keys ?? MILLION)),
   "etcd-large": async (runs) => (await import("./compare/etcd-api.ts")).benchEtcdLargeWork(Number(runs ?? PAUSE_RUNS)),
   large: async (mib) =>

@@ -7,7 +7,7 @@ import type { Meter } from "./meter.ts";
 
 const READ_STEPS = 8;
 /** The number of bytes of contract code that one step pays for when the code is read and analysed, or when it is hashed. */
-export const CODE_BYTES_PER_STEP = 20;
+export const CODE_BYTES_PER_STEP = 16;
 
 /**
  * Returns the `Map` key for a storage slot. The key must not consist only of digits: V8 can hash such a string by its

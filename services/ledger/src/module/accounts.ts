@@ -21,11 +21,14 @@ import {
   slotKey,
 } from "./ledger.ts";
 
+/** The bytecode that the cache holds. It is cleared when it is full. */
+export const CACHED_CODE_BYTES: number = 2 * 1024 * 1024;
+
 /**
  * Returns a contract's bytecode in the analysed form that the EVM runs, from a cache. That form takes about 16 times as much
  * memory as the bytecode. A command reads the stored bytecode and pays the same steps whether or not the cache has it.
  */
-const codeOf = cached((record) => new Code(bytesOf(record)), { entries: 32_768, keyBytes: 2 * 1024 * 1024 });
+const codeOf = cached((record) => new Code(bytesOf(record)), { entries: 32_768, keyBytes: CACHED_CODE_BYTES });
 
 /**
  * The bytes that are counted for the record of an old value (a value that a transaction has replaced), in addition to the value

@@ -64,6 +64,8 @@ export const OPEN_BLOCK = "O";
  * record is empty once the import is complete.
  */
 export const NEXT_LINK = "I";
+/** The key of the record that lists the code whose analysis is paid for (paid-code.ts). */
+export const PAID_CODE = "K";
 export const FOLLOW_COUNT = "F";
 export const FOLLOWS = "f";
 /** The number of recent block hashes that contracts can read, even if those blocks have been pruned. */

@@ -561,7 +561,7 @@ it("a transaction counts the memory of each contract that it runs, even if a cac
   // Calls the contracts from the number in the first word of its input down to 1.
   allocations[addressOf(0)] = { code: "0x5f355b5f5f5f5f5f85611000015af150600190038060025700" };
   const modules = [createLedgerModule(readSettings({ chainId: CHAIN_ID, allocations }))];
-  // The lists of operands alone take this much.
+  // The tables of these contracts can take more than this.
   const driver = new Driver({ modules, config: { allocatedBytesPerCommand: count * 8 * 24_576 } });
   const send = (calls: number) =>
     printReply(driver.run("ETH.SEND", alice.sign({ to: addressOf(0), data: word(calls), gas: 1e6 }).raw));
