@@ -57,6 +57,13 @@ export class PayloadRateLimit {
     return owed <= burst ? Number.NEGATIVE_INFINITY : at + (owed - burst) / this.#bytesPerMs(author);
   }
 
+  /** Returns the bytes that this member may still put into its blocks without a wait. It is negative while the member waits. */
+  bytesLeft(now: Millis): number {
+    const { at, owed } = this.#accounts[this.#self]!;
+    const paid = now > at ? this.#bytesPerMs(this.#self) * (now - at) : 0;
+    return this.#tuning.payloadBurstBytes - Math.max(0, owed - paid);
+  }
+
   /** Charges the commands of a block that this member signs to the author's rate limit. */
   count({ author, commands, payload, round }: Block, now: Millis): void {
     const account = this.#accounts[author]!;
