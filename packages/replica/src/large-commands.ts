@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { checkCommand, commandBytesMax, encodeCommand } from "@quorate/core";
 import { bytesOf, extended, type MachineConfig, PART, PARTS_MAX } from "@quorate/machine";
 import type { Outcome, RunningReplica, Submission } from "@quorate/server";
-import { SEEN_BY_OTHERS } from "./ports/client-command.ts";
+import { isExpiry, SEEN_BY_OTHERS } from "./ports/client-command.ts";
 
 const ID_BYTES = 16;
 const OPEN_PARTS = 4;
@@ -26,6 +26,8 @@ export interface LargeCommandOptions {
   readonly pausedMs: RunningReplica["pausedMs"];
   readonly payloadBytesMax: number;
   readonly config: MachineConfig;
+  /** Whether a Byzantine member that sees parts of the command may find a signature in them that has no expiry time. */
+  readonly isCopyable: boolean;
 }
 
 /** Whether a command may be too large for a block. */
@@ -85,7 +87,7 @@ class LargeCommand {
     this.#count = Math.ceil(bytes.length / this.#partBytes);
     this.#fields = { user: "", turnUser: user, notAfter, origin, connection, pauseMsMax, request, waitMsMax };
     this.#answer = answer;
-    this.#isSigned = clientSignature !== undefined;
+    this.#isSigned = clientSignature !== undefined || options.isCopyable;
   }
 
   start(): void {
@@ -116,13 +118,15 @@ class LargeCommand {
       this.#accepted += 1;
       this.#sendNext();
     } else if (outcome.kind === "indeterminate") this.#end({ kind: "refused", reason: "recovering" });
-    else this.#end(outcome);
+    else this.#end(outcome, true);
   }
 
-  #end(outcome: Outcome): void {
+  /** `isOfPart` says that the outcome is that of a part before the last one, so that the command has not run. */
+  #end(outcome: Outcome, isOfPart = false): void {
     if (this.#isOver) return;
     this.#isOver = true;
     // A refusal promises that the command will never be applied, and this replica cannot promise that for a copy.
-    this.#answer(outcome.kind === "refused" && this.#canBeCopied ? SEEN_BY_OTHERS : outcome);
+    const isRefusal = outcome.kind === "refused" || (this.#options.isCopyable && (isOfPart || isExpiry(outcome)));
+    this.#answer(isRefusal && this.#canBeCopied ? SEEN_BY_OTHERS : outcome);
   }
 }

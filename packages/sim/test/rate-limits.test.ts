@@ -1,12 +1,13 @@
 // The scenarios at a rate limit hold, and their checks notice each way in which a command can starve.
+import { PayloadRateLimit } from "@quorate/engine/internals";
 import { Charge, FairQueue, RateLimits } from "@quorate/machine/internals";
 import { scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { runScenario } from "../src/run/run-scenario.ts";
-import { rateLimitRefusals, rateLimitTurns } from "../src/scenario/named/rate-limits.ts";
+import { rateLimitBytes, rateLimitRefusals, rateLimitTurns } from "../src/scenario/named/rate-limits.ts";
 import { type Canary, detect, replace } from "./canary.ts";
 
-it.each([rateLimitTurns, rateLimitRefusals])("$name holds: $about", (scenario) => {
+it.each([rateLimitTurns, rateLimitBytes, rateLimitRefusals])("$name holds: $about", (scenario) => {
   for (let seed = 0; seed < scaled({ small: 1, all: 2, long: 50 }); seed++)
     expect(runScenario(scenario, { seed })).toMatchObject({ verdict: "held", reasons: [] });
 });
@@ -44,6 +45,13 @@ const CANARIES: readonly Omit<Canary, "verdict">[] = [
     scenario: () => rateLimitRefusals,
     sabotage: () => replace(RateLimits.prototype, "leftAt", () => Number.POSITIVE_INFINITY),
     report: /signed: longest wait/,
+  },
+  {
+    name: "queue-without-turns",
+    about: "commands wait in the engine's queue for its rate limit",
+    scenario: () => rateLimitBytes,
+    sabotage: () => replace(PayloadRateLimit.prototype, "bytesLeft", () => Number.POSITIVE_INFINITY),
+    report: /single: longest wait/,
   },
 ];
 

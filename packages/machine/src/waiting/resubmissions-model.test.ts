@@ -12,9 +12,9 @@ import type { Outcome, Submission } from "./submission.ts";
 const WORDS = [Uint8Array.of(0)];
 /** A command that has a signature among its arguments. */
 const COPYABLE_WORDS = [bytesOf("c")];
-const COMMANDS = new Map([
-  ["c", { name: "C", flags: ["copyable"] }],
-]) as unknown as ResubmissionOptions["machine"]["commands"];
+const COMMANDS = Object.assign(new Map([["c", { name: "C", flags: ["copyable"] }]]), {
+  hasCopyable: true,
+}) as unknown as ResubmissionOptions["machine"]["commands"];
 /** The memory that a waiting command counts. */
 const COMMAND_BYTES = 256 + heldBytes(WORDS);
 const WAITING_MS_MAX = 5000;

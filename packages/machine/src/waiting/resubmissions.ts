@@ -6,7 +6,9 @@
 //
 // A signed command cannot be refused once a block has carried it, because a Byzantine member can copy it (docs/safety.md, after rule
 // 22). So in Byzantine mode, a command enters the log only while the estimated load of the unanswered commands is less than what is
-// left of the rate limit. A wrong estimate costs only time: the machine enforces the limit, and postpones the excess.
+// left of the rate limit. A wrong estimate costs only time: the machine enforces the limit, and postpones the excess. The
+// engine has its own limit for the bytes of blocks, with a smaller burst, and its queue has no turns. So the unanswered commands must
+// also have fewer bytes than that limit has left.
 //
 // After the first postponed command, the machine postpones all commands of this replica until its `RESUME`. So the replica
 // submits `RESUME`, and holds new commands back. When `RESUME` has its reply, all earlier commands have theirs, and the replica
@@ -22,10 +24,10 @@
 // Real replicas and the simulator run this same code.
 import type { MemberNumber, Millis, TimedWork } from "@quorate/core";
 import { RESUME } from "../accounts/postponed.ts";
-import { byteString, bytesOf } from "../base/byte-string.ts";
-import { databaseOf } from "../base/database-names.ts";
+import { bytesOf } from "../base/byte-string.ts";
 import { heldBytes } from "../base/sizes.ts";
-import type { CommandTable, TableEntry } from "../run/kernel-context.ts";
+import type { CommandTable } from "../run/kernel-context.ts";
+import { mayRunCopyable, outermostCommand } from "./command-names.ts";
 import { type Charge, connectionOf, FairQueue, TURN_LOAD } from "./fair-queue.ts";
 import { LoadEstimates } from "./load-estimates.ts";
 import type { Outcome, RefusalReason, Submission } from "./submission.ts";
@@ -49,6 +51,8 @@ export interface ResubmissionOptions {
   readonly machine: LimitedMachine;
   /** Returns the member whose blocks carry the commands; undefined while `send` would forward or refuse them. */
   author(): MemberNumber | undefined;
+  /** Returns the bytes that the engine may still put into blocks without a wait. Default: no limit. */
+  payloadBytesLeft?(): number;
   /** Called with the number of commands that are refused because they have waited too long. */
   onOverdue?(count: number): void;
   /** Monotonic time. */
@@ -81,6 +85,7 @@ interface InFlight {
   readonly name: string;
   /** The estimated load. */
   readonly load: number;
+  readonly bytes: number;
   /** This field and the next one are undefined if the command has not waited. */
   readonly arrivedAt: Millis | undefined;
   readonly charge: Charge | undefined;
@@ -97,8 +102,6 @@ const RESERVE_MS = 50;
 const LOAD_MIN = 1 / 65_536;
 /** The bytes that a rate limit saves for a burst by default. */
 const BURST_BYTES = 48 * 1024 * 1024;
-/** No command has a longer name. A forwarded command can have any first word. */
-const NAME_BYTES_MAX = 256;
 /** The memory of a waiting command, not counting its words. */
 const WAITING_BYTES = 256;
 const RETRY_MS = 20;
@@ -136,8 +139,11 @@ export class Resubmissions {
   readonly #estimates = new LoadEstimates();
   readonly #inFlight = new Map<Submission, InFlight>();
   #loadInFlight = 0;
+  #bytesInFlight = 0;
   /** What was left of the rate limit when it was last read; undefined if a command may have used it since. */
   #rateLimitLeft: number | undefined;
+  /** What was left of the engine's limit at the same time. */
+  #payloadBytesLeft = Infinity;
   /** The monotonic time at which the machine began to apply the last commit. */
   #committedAt: Millis;
   /** Whether the machine has postponed a command since the last `RESUME`. */
@@ -169,9 +175,14 @@ export class Resubmissions {
     return mayRide === true && !this.isWaiting;
   }
 
-  /** Whether a member that has seen the command can submit it too. */
+  /** Whether a member that has seen the command can bring about its effect, or a part of it, with a command of its own. */
   isSigned(submission: Submission): boolean {
-    return submission.clientSignature !== undefined || this.#commandOf(submission)?.flags.includes("copyable") === true;
+    return submission.clientSignature !== undefined || this.isCopyable(submission);
+  }
+
+  /** Whether the command may contain a signature that, unlike that of a client, has no expiry time. */
+  isCopyable({ words }: Submission): boolean {
+    return mayRunCopyable(this.#options.machine.commands, words);
   }
 
   submit(submission: Submission, answer: Answer): void {
@@ -373,7 +384,13 @@ export class Resubmissions {
     }
     const { answer, arrivedAt } = waiting;
     const submission = this.#extended(waiting);
-    const isSent = this.#trySend(submission, answer, { name: this.#nameOf(submission), load, arrivedAt, charge });
+    const isSent = this.#trySend(submission, answer, {
+      name: this.#nameOf(submission),
+      load,
+      bytes: bytesHeldBy(submission),
+      arrivedAt,
+      charge,
+    });
     if (isSent) this.#batchRoom--;
     else this.#putBack([waiting]);
     return isSent;
@@ -402,28 +419,27 @@ export class Resubmissions {
 
   /** Whether the rate limit will probably let a further command start. */
   get #hasRoom(): boolean {
-    if (this.#loadInFlight < (this.#rateLimitLeft ?? 0)) return true;
+    if (this.#hadRoom) return true;
     this.#rateLimitLeft = this.#readRateLimit();
-    return this.#loadInFlight < this.#rateLimitLeft;
+    return this.#hadRoom;
+  }
+
+  get #hadRoom(): boolean {
+    return this.#loadInFlight < (this.#rateLimitLeft ?? 0) && this.#bytesInFlight < this.#payloadBytesLeft;
   }
 
   /** Reads what is left of the rate limit. It refills by the time since the last commit, because a wall clock may be wrong. */
   #readRateLimit(): number {
     const { machine } = this.#options;
     const author = this.#options.author();
+    this.#payloadBytesLeft = author === undefined ? Infinity : (this.#options.payloadBytesLeft?.() ?? Infinity);
     if (author === undefined) return Infinity;
     const elapsedMs = machine.isApplying ? 0 : this.#options.now() - this.#committedAt;
     return machine.rateLimitLeft(author, elapsedMs - RESERVE_MS);
   }
 
-  #commandOf({ words }: Submission): TableEntry | undefined {
-    const first = words[0] && byteString(words[0].subarray(0, NAME_BYTES_MAX));
-    const name = databaseOf(first) === 0 ? first : words[1] && byteString(words[1].subarray(0, NAME_BYTES_MAX));
-    return name === undefined ? undefined : this.#options.machine.commands.get(name.toLowerCase());
-  }
-
-  #nameOf(submission: Submission): string {
-    return this.#commandOf(submission)?.name ?? "";
+  #nameOf({ words }: Submission): string {
+    return outermostCommand(this.#options.machine.commands, words)?.name ?? "";
   }
 
   #estimate(submission: Submission, name = this.#nameOf(submission)): number {
@@ -444,7 +460,13 @@ export class Resubmissions {
     if (submission.origin !== undefined && !this.#hasRoom) return false;
     const name = this.#nameOf(submission);
     const load = this.#estimate(submission, name);
-    return this.#trySend(submission, answer, { name, load, arrivedAt: undefined, charge: undefined });
+    return this.#trySend(submission, answer, {
+      name,
+      load,
+      bytes: bytesHeldBy(submission),
+      arrivedAt: undefined,
+      charge: undefined,
+    });
   }
 
   /** Submits a command. If the replica refuses it immediately because of an overload, returns false and does not call `answer`. */
@@ -454,6 +476,7 @@ export class Resubmissions {
       this.#settle(submission, undefined);
       this.#inFlight.set(submission, inFlight);
       this.#loadInFlight += inFlight.load;
+      this.#bytesInFlight += inFlight.bytes;
     }
     let isSending = true;
     let isOverloaded = false;
@@ -485,6 +508,7 @@ export class Resubmissions {
     this.#inFlight.delete(submission);
     // Rounding errors must not add up.
     this.#loadInFlight = this.#inFlight.size === 0 ? 0 : this.#loadInFlight - inFlight.load;
+    this.#bytesInFlight -= inFlight.bytes;
     this.#rateLimitLeft = undefined;
     inFlight.charge?.settle(load ?? inFlight.load);
     return inFlight;

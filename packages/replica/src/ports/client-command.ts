@@ -17,6 +17,8 @@ export const SEEN_BY_OTHERS: Outcome = {
   why: "this replica has not applied the signed command, but other members have seen it",
 };
 
+export const isExpiry = (outcome: Outcome): boolean => outcome.kind === "reply" && outcome.reply === EXPIRED;
+
 /** Tracks one command of a client from its submission until it is answered. */
 export class ClientCommand implements CommandTicket {
   readonly #options: ClientCommandOptions;
@@ -63,7 +65,7 @@ export class ClientCommand implements CommandTicket {
     if (reply !== EXPIRED) this.finish(outcome);
     else {
       const answer = (last: Outcome): void =>
-        last === outcome ? this.finish(last) : this.#answer(this.#certain(last));
+        last === outcome ? this.finish(this.#certain(last)) : this.#answer(this.#certain(last));
       resubmissions.expired(this.#submission, answer, this.#since, outcome);
     }
   }
@@ -76,10 +78,13 @@ export class ClientCommand implements CommandTicket {
 
   /**
    * Turns a refusal into an indeterminate outcome if a Byzantine member could copy the signed command into its own block. A
-   * refusal promises that the command will never be applied, and this replica cannot promise that for such a copy.
+   * refusal promises that the command will never be applied, and this replica cannot promise that for such a copy. An expiry
+   * makes the same promise, which holds only if the signature covers the expiry time.
    */
   #certain(outcome: Outcome): Outcome {
-    return outcome.kind === "refused" && this.#canBeCopied ? SEEN_BY_OTHERS : outcome;
+    if (!this.#canBeCopied) return outcome;
+    const outlivesExpiry = isExpiry(outcome) && this.#options.resubmissions.isCopyable(this.#submission);
+    return outcome.kind === "refused" || outlivesExpiry ? SEEN_BY_OTHERS : outcome;
   }
 
   finish(outcome: Outcome): void {

@@ -25,7 +25,7 @@ import { OBSERVERS } from "./named/observers.ts";
 import { OLD_SNAPSHOTS } from "./named/old-snapshots.ts";
 import { OUTAGES } from "./named/outages.ts";
 import { PARTIAL_COPIES } from "./named/partial-copies.ts";
-import { rateLimitRefusals, rateLimitTurns } from "./named/rate-limits.ts";
+import { rateLimitBytes, rateLimitRefusals, rateLimitTurns } from "./named/rate-limits.ts";
 import { RECEIPTS } from "./named/receipts.ts";
 import { REMOVED_KEYS } from "./named/removed-keys.ts";
 import { RIDERS } from "./named/riders.ts";
@@ -95,6 +95,7 @@ export const SCENARIOS: readonly Scenario[] = [
   fullBlocks,
   fullBlocksInTurn,
   rateLimitTurns,
+  rateLimitBytes,
   rateLimitRefusals,
   ...MACHINE,
   ...SUBSCRIBERS,

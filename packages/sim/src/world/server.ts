@@ -44,6 +44,8 @@ export interface ServerOptions {
   isWriting(): boolean;
   /** Returns the member whose blocks carry the commands; undefined unless the replica would accept commands if its queue had room. */
   author(): MemberNumber | undefined;
+  /** Returns the bytes that the engine may still put into blocks without a wait. */
+  payloadBytesLeft(): number;
   /** Monotonic time. */
   now(): Millis;
   after(delay: Millis, run: () => void): void;
@@ -80,6 +82,7 @@ export class Server implements ObservedState {
     this.#resubmissions = new Resubmissions({
       machine: options.machine,
       author: options.author,
+      payloadBytesLeft: options.payloadBytesLeft,
       send: (submission, answer) => this.#send(submission, answer),
       now: options.now,
       // Work takes no virtual time. So no command gets more time, and an expired command is not submitted again.

@@ -195,9 +195,14 @@ const DEFINITIONS: Readonly<Record<Verb, Omit<CommandDefinition, "run">>> = {
   },
 };
 
-export function moduleWith(run: (verb: Verb, context: CommandContext, args: Arguments) => Reply): Module {
+export function moduleWith(
+  run: (verb: Verb, context: CommandContext, args: Arguments) => Reply,
+  hasLedger = true,
+): Module {
   const commands = Object.entries(DEFINITIONS).map(([verb, definition]): CommandDefinition => {
-    return { ...definition, run: (context, args) => run(verb as Verb, context, args) };
+    // Without a ledger, a copy has no effect. The flag would give the scripts of such a cluster unknown outcomes.
+    const flags = definition.flags.filter((flag) => hasLedger || flag !== "copyable");
+    return { ...definition, flags, run: (context, args) => run(verb as Verb, context, args) };
   });
   return { ...MODULE, families: [{ name: "eth", title: "Ledger", commands }] };
 }
@@ -205,4 +210,4 @@ export function moduleWith(run: (verb: Verb, context: CommandContext, args: Argu
 /** The module for clusters without a ledger. Each of its commands fails with an error. */
 export const absentLedger: Module = moduleWith(() => {
   throw errors.noLedger();
-});
+}, false);

@@ -12,6 +12,9 @@ const MEMBER = 0;
 const LOAD_MS = 12_000;
 /** The rate limit of each of the four members. */
 const STEPS_PER_MS = 50;
+const BYTES_PER_MS = 10;
+/** What a command counts in addition to its value. */
+const COMMAND_BYTES = 300;
 /** The first steps of a command do not count against the rate limit. */
 const FREE_STEPS = 100;
 /** A command is refused after 5 s. Its answer may take a little longer, because the command may just have entered the log. */
@@ -27,6 +30,8 @@ interface Clients {
   /** The connection of all commands. By default, each command has its own, like a request over HTTP. */
   readonly connection?: string;
   readonly isSigned?: boolean;
+  /** Whether the commands use the rate limit for bytes instead of that for steps. */
+  readonly usesBytes?: boolean;
 }
 
 const noteOf = (run: ScenarioRun, name: string): number => run.notes.get(name) ?? 0;
@@ -35,11 +40,15 @@ const isLoading = (run: ScenarioRun): boolean => run.now - run.clientsAt < LOAD_
 
 /** Submits one command, records its wait and its outcome, and then calls `then` with whether it has run. */
 function submit(run: ScenarioRun, clients: Clients, then: (hasRun: boolean, id: string) => void): void {
-  const { name, costMs, connection, isSigned } = clients;
+  const { name, costMs, connection, isSigned, usesBytes } = clients;
   const id = String(run.clients.unique());
   const since = run.now;
+  const words =
+    usesBytes === true
+      ? ["SET", name, id.padEnd(costMs * BYTES_PER_MS - COMMAND_BYTES, "v")]
+      : ["EVAL", SCRIPT, 0, ITERATIONS_PER_STEP * (costMs * STEPS_PER_MS + FREE_STEPS), id];
   const bytes = encodeCommand({
-    words: wordsOf(["EVAL", SCRIPT, 0, ITERATIONS_PER_STEP * (costMs * STEPS_PER_MS + FREE_STEPS), id]),
+    words: wordsOf(words),
     notAfter: Number.MAX_SAFE_INTEGER,
     user: "",
     session: undefined,
@@ -105,6 +114,27 @@ export const rateLimitTurns: Scenario = defineScenario({
     // large commands also get the first burst.
     ...expectNote(run, "small: used ms", { least: LOAD_MS / 12 }),
     ...expectNote(run, "large: used ms", { least: LOAD_MS / 12, most: LOAD_MS / 3 }),
+  ],
+});
+
+export const rateLimitBytes: Scenario = defineScenario({
+  ...AT_THE_LIMIT,
+  name: "rate-limit-bytes",
+  about:
+    "a pipeline of large values uses up the bytes that a member may put into blocks; other commands get their turns",
+  // The machine's burst is larger than all commands of the run, so only the limit of the engine holds them back.
+  uses: machineWorkload({ exercises: [], config: { bytesPerSecond: 4 * 1000 * BYTES_PER_MS } }),
+  rules: { payloadBytesMax: 8192 },
+  tuning: { payloadBurstBytes: 1000 * BYTES_PER_MS, payloadBytesPerSecondMin: 1 },
+  script(run) {
+    keepOpen(run, { name: "large", costMs: 250, connection: "large", usesBytes: true }, 9);
+    // An engine with a queue makes each of these wait for the whole pipeline.
+    run.after(3_000, () => keepOpen(run, { name: "single", costMs: 40, usesBytes: true }, 2));
+  },
+  check: (run) => [
+    ...expectFullUse(run),
+    ...expectNote(run, "single: refused", { most: 0 }),
+    ...expectNote(run, "single: longest wait", { most: 1_500 }),
   ],
 });
 
