@@ -1,5 +1,7 @@
 // Signed ERC-20 transfers and swaps through JSON-RPC on four Byzantine-tolerant replicas. Each client waits for its receipt. They
 // are compared with SET on the same replicas, and with unsigned writes to four validators of CometBFT.
+//
+// The clients spread over all members, which hides the rate limit of a member. So further loads use only one URL.
 import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
 import { tokenCreationCode } from "../../services/ledger/test/programs/token.ts";
 import { request } from "../../services/ledger/test/rpc.ts";
@@ -14,11 +16,13 @@ import { openPool } from "./uniswap.ts";
 
 const MEMBERS = 4;
 const CLIENTS = 64;
+/** With batches of this size, the clients have 1,024 transactions in flight. */
+const BATCH = 16;
 /**
- * The most requests of all clients together in one run. They are signed in advance, so that the load generator leaves the CPU to
+ * The most calls of all clients together in one run. They are signed in advance, so that the load generator leaves the CPU to
  * the members. A client that has sent all of its requests stops early.
  */
-const REQUESTS = 6400;
+const REQUESTS = 12_288;
 const REQUESTS_OF_CLIENT_MAX = 1000;
 const TRANSFER = "0xa9059cbb";
 
@@ -38,12 +42,18 @@ export function benchLedger(runs: number): Promise<Findings> {
   return inScope(async () => {
     const wallets = Array.from({ length: CLIENTS }, (_, at) => new Wallet(at + 1));
     const own = { ...(await startQuorate(MEMBERS, 1, { ledger: ledgerOf(wallets) })), path: "/eth" };
-    const transfers = transactions("ERC-20 transfer", own, wallets, await openToken(own, wallets));
-    const swaps = transactions("swap in Uniswap v2", own, wallets, await openPool(urlOf(own), wallets));
+    const kinds = [
+      ["ERC-20 transfer", await openToken(own, wallets)],
+      ["swap in Uniswap v2", await openPool(urlOf(own), wallets)],
+    ] as const;
+    const loadsOf = (suffix: string, shape: Shape): readonly Load[] =>
+      kinds.map(([name, fieldsOf]) => transactions(name + suffix, own, wallets, fieldsOf, shape));
+    const spread = loadsOf("", {});
+    const others = [...loadsOf(", one URL", { urls: 1 }), ...loadsOf(`, batches of ${BATCH}`, { batch: BATCH })];
     const peer = { ...(await startSystem(MEMBERS, (network) => startCometBft(cometBft, network))), path: "/" };
     const rows = [
-      ...(await rowsOf([sets(own), transfers, swaps, unsignedWrites(peer)], CLIENTS, runs)),
-      ...(await rowsOf([transfers, unsignedWrites(peer)], 1, runs)),
+      ...(await rowsOf([sets(own), ...spread, ...others, unsignedWrites(peer)], CLIENTS, runs)),
+      ...(await rowsOf([spread[0]!, unsignedWrites(peer)], 1, runs)),
     ];
     return { tables: { "": rows }, notes: [`CometBFT ${COMETBFT_VERSION}`] };
   });
@@ -93,9 +103,16 @@ async function openToken(cluster: Cluster, wallets: readonly Wallet[]): Promise<
   return (_, at) => ({ to, data: TRANSFER + word(at + 1).slice(2) + word(1).slice(2) });
 }
 
-function transactions(name: string, cluster: Cluster, wallets: readonly Wallet[], fieldsOf: FieldsOf): Load {
+function transactions(
+  name: string,
+  cluster: Cluster,
+  wallets: readonly Wallet[],
+  fieldsOf: FieldsOf,
+  shape: Shape,
+): Load {
   const calls: Calls = {
-    success: /"status":"0x1"/,
+    ...shape,
+    success: /"status":"0x1"/g,
     requestOf(client, at) {
       const wallet = wallets[client]!;
       const { raw } = wallet.sign({ ...fieldsOf(wallet, at), nonce: wallet.nonce + at });
@@ -112,12 +129,19 @@ function unsignedWrites(cluster: Cluster): Load {
     ...request("broadcast_tx_commit"),
     params: { tx: btoa(`key${client}=${crypto.randomUUID().padStart(100, "0")}`) },
   });
-  const calls = { success: /"tx_result":\{"code":0.*"height":"[1-9]/, requestOf };
+  const calls = { success: /"tx_result":\{"code":0.*"height":"[1-9]/g, requestOf };
   return { name: "CometBFT", hasJit: false, run: (clients, ms) => measureCalls(cluster, calls, clients, ms) };
 }
 
-interface Calls {
-  /** The pattern that a successful answer matches. Any other answer aborts the benchmark. */
+interface Shape {
+  /** The number of members that get requests. Default: all. */
+  readonly urls?: number;
+  /** The number of calls in one request. Default: 1. */
+  readonly batch?: number;
+}
+
+interface Calls extends Shape {
+  /** The global pattern that an answer matches once for each successful call. Any other answer aborts the benchmark. */
   readonly success: RegExp;
   requestOf(client: number, at: number): object;
   answered?(client: number): void;
@@ -125,27 +149,31 @@ interface Calls {
 
 /** Measures JSON-RPC calls in a closed loop, in which each client sends one request after the other. */
 function measureCalls(cluster: Cluster, calls: Calls, clients: number, ms: number): Promise<Figures> {
-  const length = Math.min(REQUESTS / clients, REQUESTS_OF_CLIENT_MAX);
+  const { batch = 1, urls = MEMBERS } = calls;
+  const length = Math.min(REQUESTS / clients, REQUESTS_OF_CLIENT_MAX) / batch;
   const bodies = Array.from({ length: clients }, (_, client) =>
-    Array.from({ length }, (_, at) => JSON.stringify(calls.requestOf(client, at))),
+    Array.from({ length }, (_, nth) => {
+      const requests = Array.from({ length: batch }, (_, at) => calls.requestOf(client, nth * batch + at));
+      return JSON.stringify(batch === 1 ? requests[0] : requests);
+    }),
   );
   return withCpu(pidsOf(cluster), async () => {
     const start = performance.now();
     const latencies: number[] = [];
     const send = async (own: readonly string[], at: number): Promise<void> => {
-      const client = clientOf(cluster, at);
+      const client = clientOf(cluster, at % urls);
       for (const body of own) {
         const sentAt = performance.now();
         if (sentAt > start + ms) break;
         const answer = await client.post(body);
-        if (!calls.success.test(answer)) throw new Error(`a request failed: ${answer}`);
-        calls.answered?.(at);
+        if (answer.match(calls.success)?.length !== batch) throw new Error(`a request failed: ${answer}`);
+        for (let left = batch; left > 0; left--) calls.answered?.(at);
         latencies.push(performance.now() - sentAt);
       }
       client.close();
     };
     await Promise.all(bodies.map(send));
-    const count = latencies.length;
+    const count = batch * latencies.length;
     return { count, perSecond: (1000 * count) / (performance.now() - start), median: medianOf(latencies) };
   });
 }
