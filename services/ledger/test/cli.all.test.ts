@@ -155,8 +155,7 @@ it("the commands of docs/step-rate.md change the rate on all members, and the ba
   for (const line of blockOf("step-rate.md", "quorate vote open").split("\n")) {
     const [, ...words] = line.match(/"[^"]*"|\S+/g)!.map((word) => names[word] ?? word.replaceAll('"', ""));
     const [verb = "", ...rest] = words;
-    const flags = ["--url", urls.join(",")];
-    const all = verb === "call" ? [verb, ...flags, ...rest] : [...words, ...flags];
+    const all = verb === "call" ? [verb, "--url", urls[0]!, ...rest] : [...words, "--url", urls.join(",")];
     await quorate(...all);
   }
   for (const url of urls)
