@@ -1,18 +1,18 @@
 // A Byzantine member can copy a signed command from a proposal. So a replica must not promise that such a command is never applied.
+import { ledgerService } from "@quorate/ledger";
 import { bytesOf, EXPIRED, POSTPONED } from "@quorate/machine";
 import { ClientCommand, type ClientCommandOptions, NO_OBSERVER } from "@quorate/replica/internals";
 import { createResubmissions, type Outcome } from "@quorate/server";
 import { atEnd } from "@quorate/test-kit";
 import { Driver } from "@quorate/test-kit/driver";
 import { expect, it, vi } from "vitest";
-import { absentLedger } from "../../../../services/ledger/src/module/commands.ts";
 import { LedgerDriver } from "../../../../services/ledger/test/module/driver.ts";
 import { call, createLocalCluster } from "../../src/index.ts";
 
 const REFUSED: Outcome = { kind: "refused", reason: "no-quorum" };
 const BLOCK = { round: 1, author: 0 };
 const WITH_LEDGER = new LedgerDriver().machine.commands;
-const WITHOUT_LEDGER = new Driver({ modules: [absentLedger] }).machine.commands;
+const WITHOUT_LEDGER = new Driver({ modules: [ledgerService.module!] }).machine.commands;
 
 const COPYABLE = [
   "ETH.SEND 0x02",
