@@ -60,6 +60,8 @@ export type LinkEnd =
   | "failed"
   /** The peer announced a frame above the limit. */
   | "oversize"
+  /** The peer sent an invalid copy on a lane. */
+  | "malformed"
   | "silent"
   /** Too many bytes were queued for sending to the peer. */
   | "slow"
@@ -69,6 +71,15 @@ export type LinkEnd =
   | "rekeyed"
   /** A link needs two connections, and the second one did not arrive in time. */
   | "timeout";
+
+export type LaneEnd =
+  /** The peer closed the lane, for example because it saw congestion, or the connection broke. */
+  | "closed"
+  /** The lane could not be opened. */
+  | "failed"
+  | "silent"
+  /** The peer's copies waited in a queue. */
+  | "congested";
 
 export interface PeerFacts {
   readonly peer: MemberNumber;
@@ -85,6 +96,14 @@ export interface PeerFacts {
   readonly framesOut: number;
   readonly bytesIn: number;
   readonly bytesOut: number;
+  /** The number of open lanes. */
+  readonly lanes: number;
+  /** The number of lanes that ended while their link stayed up, by reason. */
+  readonly lanesEnded: Readonly<Record<LaneEnd, number>>;
+  /** The number of frames that arrived on a lane before they arrived on the connection `blocks`. */
+  readonly laneFramesFirst: number;
+  readonly laneBytesIn: number;
+  readonly laneBytesOut: number;
   /** The number of bytes that wait to be sent to the peer, by channel. */
   readonly queuedBytes: Readonly<Record<Channel, number>>;
   /** Reason why there is no link; undefined while there is one. */
@@ -98,9 +117,13 @@ export interface TransportFacts {
   readonly handshakes: number;
 }
 
-export type PeerCounters = {
-  -readonly [key in "links" | "failedDials" | "framesIn" | "framesOut" | "bytesIn" | "bytesOut"]: PeerFacts[key];
-} & { readonly ended: Record<LinkEnd, number>; problem: string | undefined };
+type Count = "links" | "failedDials" | `${"frames" | "bytes" | "laneBytes"}${"In" | "Out"}` | "laneFramesFirst";
+
+export type PeerCounters = Record<Count, number> & {
+  readonly ended: Record<LinkEnd, number>;
+  readonly lanesEnded: Record<LaneEnd, number>;
+  problem: string | undefined;
+};
 
 export function newPeerCounters(): PeerCounters {
   return {
@@ -110,7 +133,11 @@ export function newPeerCounters(): PeerCounters {
     framesOut: 0,
     bytesIn: 0,
     bytesOut: 0,
-    ended: { closed: 0, failed: 0, oversize: 0, silent: 0, slow: 0, replaced: 0, rekeyed: 0, timeout: 0 },
+    laneFramesFirst: 0,
+    laneBytesIn: 0,
+    laneBytesOut: 0,
+    lanesEnded: { closed: 0, failed: 0, silent: 0, congested: 0 },
+    ended: { closed: 0, failed: 0, oversize: 0, malformed: 0, silent: 0, slow: 0, replaced: 0, rekeyed: 0, timeout: 0 },
     problem: "not connected yet",
   };
 }

@@ -39,7 +39,16 @@ export interface Hello {
    */
   readonly boot: number;
   readonly attempt: number;
+  /**
+   * With `lane`, the connection is a lane of that attempt's link. In the answer to another hello, the answering replica says whether
+   * the link may have lanes, and whether it wants them. By default it may have none.
+   */
+  readonly lanes?: LaneUse | undefined;
 }
+
+// The index is the byte on the wire.
+const LANE_USES = [undefined, "allowed", "wanted", "lane"] as const;
+export type LaneUse = NonNullable<(typeof LANE_USES)[number]>;
 
 /**
  * The decoded first frame of a connection: a hello that opens a link, a refusal, or the start of an inquiry (a single request
@@ -58,6 +67,7 @@ export function encodeHello(hello: Hello, cluster: ClusterInfo): Uint8Array {
   writer.flag(hello.channel === "bulk");
   writer.varint(hello.boot);
   writer.varint(hello.attempt);
+  writer.byte(LANE_USES.indexOf(hello.lanes));
   return writer.finish();
 }
 
@@ -118,6 +128,7 @@ export function decodeAnswer(bytes: Uint8Array, cluster: ClusterInfo): Answer | 
     channel: reader.flag() ? "bulk" : "blocks",
     boot: reader.varint(),
     attempt: reader.varint(),
+    lanes: LANE_USES[reader.byte()],
   };
   if (reader.failure !== undefined) return "malformed";
   if (clusterId !== cluster.clusterId) return "wrong-cluster";

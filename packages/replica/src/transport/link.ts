@@ -1,11 +1,13 @@
 // A link between two members has two connections: one for blocks, and one for bulk data, so that votes do not wait behind bulk
 // data. The link is up while both are open; if one fails, both close. Catch-up data is written only while no blocks wait.
+// A link may also have lanes (`lanes.ts`), which close with it.
 
 import { FRAME_BYTES_MAX } from "@quorate/core";
 import type { Channel } from "@quorate/engine";
 import { PAUSE_MS_MAX } from "@quorate/server";
 import type { LinkEnd, PeerCounters } from "./facts.ts";
 import { LENGTH_BYTES } from "./frame-reader.ts";
+import { Lanes } from "./lanes.ts";
 import type { Wire } from "./wire.ts";
 
 export interface LinkOwner {
@@ -21,6 +23,7 @@ export interface LinkOptions {
   /** A random id that the dialing replica chooses each time its process starts. Together with `attempt`, it identifies the link. */
   readonly boot: number;
   readonly attempt: number;
+  readonly allowsLanes: boolean;
   readonly queueBytesMax: number;
   readonly counters: PeerCounters;
   readonly owner: LinkOwner;
@@ -39,6 +42,8 @@ export class Link {
   hasGreeted = false;
   readonly boot: number;
   readonly attempt: number;
+  /** Undefined if this replica allows no lanes. */
+  readonly lanes: Lanes | undefined;
   readonly #options: LinkOptions;
   readonly #wires: { [channel in Channel]?: Wire } = {};
   #closing: NodeJS.Timeout | undefined;
@@ -50,6 +55,13 @@ export class Link {
     this.boot = options.boot;
     this.attempt = options.attempt;
     this.#options = options;
+    this.lanes = options.allowsLanes
+      ? new Lanes(options.counters, {
+          // The owner of an earlier frame of the same copy may have closed the link.
+          frame: (bytes) => this.#ended || this.#receive(bytes, "blocks"),
+          violated: (end, detail) => this.end(end, detail),
+        })
+      : undefined;
   }
 
   get isEnded(): boolean {
@@ -75,8 +87,9 @@ export class Link {
   add(channel: Channel, wire: Wire): void {
     this.#wires[channel] = wire;
     wire.frameBytesMax = FRAME_BYTES_MAX;
+    const lanes = channel === "blocks" ? this.lanes : undefined;
     wire.owner = {
-      frame: (bytes) => this.#receive(bytes, channel),
+      frame: lanes === undefined ? (bytes) => this.#receive(bytes, channel) : (bytes) => lanes.received(bytes),
       ended: (end, detail) => this.#wireEnded(end, `${detail} (${channel})`),
       drained: () => this.#wires["bulk"]?.flush(),
     };
@@ -100,6 +113,7 @@ export class Link {
       return;
     }
     wire.send(bytes);
+    if (channel === "blocks") this.lanes?.sent(bytes);
     counters.framesOut += 1;
     counters.bytesOut += LENGTH_BYTES + bytes.length;
   }
@@ -107,6 +121,7 @@ export class Link {
   flush(): void {
     const { blocks, bulk } = this.#wires;
     blocks?.flush();
+    this.lanes?.flush();
     if (blocks?.backlogBytes === 0) bulk?.flush();
   }
 
@@ -137,6 +152,7 @@ export class Link {
         return;
       }
     }
+    this.lanes?.tick(now, times);
     // Catch-up makes some progress even if blocks always wait.
     this.#wires["bulk"]?.flush();
   }
@@ -162,6 +178,7 @@ export class Link {
     this.#ended = true;
     this.#up = false;
     clearTimeout(this.#closing);
+    this.lanes?.close();
     await Promise.all(Object.values(this.#wires).map((wire) => wire.finish(withinMs)));
   }
 
@@ -188,6 +205,7 @@ export class Link {
     this.#ended = true;
     this.#up = false;
     clearTimeout(this.#closing);
+    this.lanes?.close();
     for (const wire of Object.values(this.#wires)) wire.reset();
   }
 }

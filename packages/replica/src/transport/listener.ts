@@ -209,7 +209,7 @@ class PendingConnection {
     // Consensus must not wait for a turn.
     this.#reader.leave();
     wire.onText = undefined;
-    wire.send(encodeHello(hello, cluster));
+    wire.send(encodeHello({ ...hello, lanes: hello.lanes === "lane" ? "lane" : peer.laneUse }, cluster));
     wire.flush();
     peer.accept(hello, wire);
   }

@@ -73,6 +73,7 @@ describe("the hello", () => {
     channel: fc.constantFrom("blocks", "bulk"),
     boot: fc.nat(2 ** 31 - 1),
     attempt: fc.nat(),
+    lanes: fc.constantFrom(undefined, "allowed", "wanted", "lane"),
   });
 
   it("survives encoding within its size limit", async () => {
