@@ -11,6 +11,7 @@ import { readEncryptionKeys } from "../config/encryption-keys.ts";
 import {
   CONFIG_FILE,
   checkEmpty,
+  chooseLanes,
   listenHost,
   localServers,
   makeCluster,
@@ -202,7 +203,7 @@ function withClusterOptions<Args extends unknown[]>(command: Command<Args>) {
     )
     .option("--operator-threshold <keys>", "how many of them must approve (default: a majority)", wholeNumber(1, 100))
     .option("--stakes <3,1,1>", "stake of each member (default: 1 each)", list(wholeNumber(1, STAKE_TOTAL_MAX)))
-    .option("--regions <a,b,c>", "region of each member; distant regions get a window of open rounds", list(region))
+    .option("--regions <a,b,c>", "region of each member; distant regions get a window and lanes", list(region))
     .addOption(
       new Option("--durability <level>", "where a write is stored before it is acknowledged")
         .choices(["fsync", "os", "memory"] as const)
@@ -275,9 +276,14 @@ async function createCluster(
         "Then start each member:",
         `  quorate start --config ${CONFIG_FILE}`,
       ];
+  const longLinks = [...chooseLanes(members, options.regions).values()].flat().length / 2;
+  const lanes =
+    longLinks === 0
+      ? "none, because the regions are near"
+      : `on ${longLinks} of ${(members.length * (members.length - 1)) / 2} links; they hide lost packets, and send up to five times the bytes`;
   const lines = [
     `cluster ${clusterId}: ${members.length} members, ${printTolerance(members, fault)}`,
-    ...(options.regions === undefined ? [] : [`window: ${printWindow(window)}`]),
+    ...(options.regions === undefined ? [] : [`window: ${printWindow(window)}`, `lanes: ${lanes}`]),
     "",
     ...memberColumns(
       [

@@ -102,7 +102,7 @@ Processes:
   Ctrl-C stops all replicas in order; a second Ctrl-C kills them. No replica outlives this process.
 
 ${REGIONS_HELP}
-  A new cluster gets the window that suits them. The delays last for this run; see docs/regions.md.
+  A new cluster gets the window and the lanes that suit them. The delays last for this run; see docs/regions.md.
 
 --json prints one object when the cluster is ready:
   { directory, clusterId, proxy, window, members: [{ name, pid, ${serversWith({})

@@ -205,7 +205,11 @@ function pathOf(setting: Setting, sourced: SourcedValue | undefined, base: strin
 interface Parsed {
   readonly member: string;
   readonly durability?: Durability;
-  readonly peers: { readonly listen: Address; readonly addresses?: ReadonlyMap<string, Address> };
+  readonly peers: {
+    readonly listen: Address;
+    readonly addresses?: ReadonlyMap<string, Address>;
+    readonly lanes?: readonly string[];
+  };
   readonly join?: ParsedJoin;
   readonly watchdog?: { readonly limit?: number };
   readonly clients?: { readonly memory?: number };
@@ -274,6 +278,7 @@ function assemble(
     peers: {
       listen: parsed.peers.listen,
       addresses: new Map([...(join?.members ?? []), ...(parsed.peers.addresses ?? [])]),
+      lanes: parsed.peers.lanes ?? [],
     },
     join,
     servers,

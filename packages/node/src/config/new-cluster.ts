@@ -92,7 +92,7 @@ export interface NewClusterOptions {
    */
   readonly isLocal?: boolean;
   readonly fault: FaultBounds;
-  /** The region of each member, from which the window of the first epoch is chosen. Without them, one round is open. */
+  /** The region of each member, from which the first window and the lanes are chosen. Without them, one round is open. */
   readonly regions?: readonly RegionName[] | undefined;
   /** Default in Byzantine mode without stake: one new key, which is written to `OPERATOR_KEY_FILE`. */
   readonly operators?: Genesis["operators"];
@@ -215,10 +215,11 @@ export const INITIAL_STATE_FILE = "initial-state";
 async function writeMember(
   member: NewMember & { readonly key: KeyPair; readonly isMember: boolean },
   genesis: Genesis,
-  { backup, directory, encryption, members, durability, secure }: NewClusterOptions,
+  { backup, directory, encryption, members, durability, regions, secure }: NewClusterOptions,
 ): Promise<void> {
   const folder = join(directory, member.name);
-  const config = printConfigFile(member, { members, durability, genesis, secure });
+  const lanes = chooseLanes(members, regions).get(member.name) ?? [];
+  const config = printConfigFile(member, { members, lanes, durability, genesis, secure });
   const keys = encryption === undefined ? "" : `\nencryption:\n  ${encryption.kind}: ${quote(encryption.value)}\n`;
   await makeFolders(join(folder, "data"), 0o700);
   if (backup !== undefined) await writeNewFile(join(folder, INITIAL_STATE_FILE), bytesOf(backup.path), "secret");
@@ -244,14 +245,32 @@ export function makeDataDirectory(directory: string, genesis: Genesis): Promise<
   });
 }
 
+/** From this round trip on, a lost packet costs clearly more than a round of 10 ms. */
+const LANES_TRIP_MS_MIN = 20;
+
+/** Returns, for each member by name, the members to which it should have lanes. */
+export function chooseLanes(
+  members: readonly Pick<NewMember, "name">[],
+  regions: readonly RegionName[] | undefined,
+): ReadonlyMap<string, readonly string[]> {
+  if (regions === undefined) return new Map();
+  const delay = delaysBetween(regions);
+  const distantFrom = (from: number) => members.filter((_, to) => 2 * delay(from, to) >= LANES_TRIP_MS_MIN);
+  return new Map(members.map(({ name }, from) => [name, distantFrom(from).map((other) => other.name)]));
+}
+
 interface ConfigFileOptions {
   readonly members: readonly NewMember[];
+  readonly lanes: readonly string[];
   readonly durability: Durability;
   readonly genesis: Genesis;
   readonly secure: SecureOptions | undefined;
 }
 
-function printConfigFile(member: NewMember, { members, durability, genesis, secure }: ConfigFileOptions): string {
+function printConfigFile(
+  member: NewMember,
+  { members, lanes, durability, genesis, secure }: ConfigFileOptions,
+): string {
   const { peer } = member;
   // Listening on all interfaces is safe, because peers must prove their key.
   const listen = { host: listenHost(peer.host), port: peer.port };
@@ -278,7 +297,7 @@ peers:
   listen: ${quote(printAddress(listen))}
   addresses:
 ${members.map(({ name, peer }) => `    ${quote(name)}: ${quote(printAddress(peer))}`).join("\n")}
-${servers.join("")}`;
+${lanes.length === 0 ? "" : `  lanes: [${lanes.map(quote).join(", ")}]\n`}${servers.join("")}`;
 }
 
 /** Quotes a string for YAML. Without quotes, YAML reads member names such as `no` and `1` as other types. */

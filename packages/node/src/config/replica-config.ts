@@ -26,7 +26,11 @@ export interface ReplicaConfig {
   readonly key: string;
   readonly data: string;
   readonly durability: Durability;
-  readonly peers: { readonly listen: Address; readonly addresses: ReadonlyMap<string, Address> };
+  readonly peers: {
+    readonly listen: Address;
+    readonly addresses: ReadonlyMap<string, Address>;
+    readonly lanes: readonly string[];
+  };
   /** The settings for forming or joining a cluster with a join secret. Undefined if no `join.*` setting is given. */
   readonly join: JoinConfig | undefined;
   /** The servers that are on, by the name of their service. */

@@ -2,7 +2,7 @@
 // does docs/reference/settings.md.
 
 import { isS3Endpoint, isS3Region, parseS3Url } from "@quorate/replica";
-import { addressSchema, listenSchema, MEMBER_ADDRESSES, type Setting } from "@quorate/server";
+import { addressSchema, commaList, listenSchema, MEMBER_ADDRESSES, type Setting } from "@quorate/server";
 import { z } from "zod";
 import { type NamedServer, SERVERS } from "../services/services.ts";
 import { JOIN_SETTINGS } from "./join-config.ts";
@@ -70,6 +70,15 @@ export const SETTINGS: readonly Setting[] = [
     key: "peers.addresses",
     help: "addresses of other members, in addition to those that the cluster has recorded",
     ...MEMBER_ADDRESSES,
+  },
+  {
+    key: "peers.lanes",
+    help: "distant members whose links get lanes, which hide lost packets and send up to five times the bytes; each needs this setting too",
+    value: "NAME,…",
+    fromText: commaList,
+    schema: z.array(z.string({ error: "give a member's name" }).regex(NAME, { error: "give a member's name" }), {
+      error: "give a list of members' names",
+    }),
   },
   ...JOIN_SETTINGS,
   ...SERVERS.flatMap(settingsOf),

@@ -49,7 +49,7 @@ export interface DeployedReplica
 }
 
 export async function createReplica(options: ReplicaOptions): Promise<DeployedReplica> {
-  const { servers = {}, genesis, listen, member, peers, privateKey, ...rest } = options;
+  const { servers = {}, genesis, lanes, listen, member, peers, privateKey, ...rest } = options;
   const modules = await allModules(genesis, options);
   const logger = limitLines(options.logger ?? SILENT);
   const { wrapTransport = (create) => create() } = options;
@@ -86,6 +86,7 @@ export async function createReplica(options: ReplicaOptions): Promise<DeployedRe
           // The transport may be created again; peers expect the same port.
           listen: { host: listen.host, port: transport?.port ?? listen.port },
           addresses: () => peers,
+          lanes,
           secretServer: options.secretServer,
           logger,
         });

@@ -15,6 +15,11 @@ export interface ReplicaOptions extends ReplicaSettings {
    * before each connection attempt, so the caller may change its entries later.
    */
   readonly peers: ReadonlyMap<string, Listen>;
+  /**
+   * The distant members to which this replica wants lanes, by name. Lanes repeat small frames, so that lost packets delay no write.
+   * Default: none.
+   */
+  readonly lanes?: readonly string[] | undefined;
   /** The application's modules. All replicas of a cluster need the same ones, in the same order. */
   readonly modules?: readonly ApplicationModule[];
   /** The servers for clients that the replica opens. Default: none. */

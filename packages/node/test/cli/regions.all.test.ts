@@ -11,11 +11,15 @@ const MACHINES = [1, 2, 3];
 const CLIENTS_EACH = 4;
 const WAIT_MS = 120_000;
 
-it("plan prints what the guide shows, and init chooses a window", async () => {
+it("plan prints what the guide shows, and init chooses a window and lanes", async () => {
   const shell = await openShell();
   for (const { line, output } of consoleExamples(page))
     expect(await shell.run(line)).toContain(output.replace("…", ""));
-  expect(await shell.run(init)).toContain("window: 9 open rounds");
+  expect(await shell.run(init)).toContain("window: 9 open rounds\nlanes: on 3 of 3 links");
+  expect(await shell.run("cat cluster/b/quorate.yaml")).toContain('  lanes: ["a", "c"]\n');
+  const zones = init.replace("washington", "virginia").replace("--dir cluster", "--dir zones");
+  expect(await shell.run(zones)).toContain("lanes: on 2 of 3 links");
+  expect(await shell.run("cat zones/b/quorate.yaml")).toContain('  lanes: ["c"]\n');
 });
 
 it("a local cluster across regions loses and repeats no write while its window closes and opens", async () => {
@@ -62,6 +66,8 @@ it("a local cluster across regions loses and repeats no write while its window c
   expect(counts.toSorted((a, b) => a - b)).toEqual(counts.map((_, at) => at + 1));
   for (const machine of MACHINES) expect(await (await connect(machine)).run("GET", "n")).toBe(`"${counts.length}"`);
   expect(await shell.run("quorate status")).toMatch(/window +9 open rounds/);
+  const hasLanes = async () => /^quorate_peer_lanes{peer="r3"} [1-6]$/m.test(await (await get(2, "/metrics")).text());
+  await waitUntil(hasLanes, "a lane", WAIT_MS);
   // The round trip between washington and dublin takes 136 ms. Load can only add to it.
   await waitUntil(async () => ((await statusOf(2)).members[2]!.rttMs ?? 0) > 130, "the delay of a link", WAIT_MS);
 });

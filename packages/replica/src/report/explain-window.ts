@@ -44,7 +44,7 @@ export function findInWindow({ areMembersSelected, status, typicalTripsMs }: Exp
       severity: "note",
       amount: advised,
       what: `${longest}, so ${effect}`,
-      rule: "a window is a preview; it pays between distant regions, needs 100 syncs a second, and loses on links that drop packets",
+      rule: "a window is a preview; it pays between distant regions, needs 100 syncs a second, and needs lanes on links that drop packets",
       todo: `read docs/regions.md, and run as an administrator: quorate call MEMBER.WINDOW ${advised}`,
     },
   ];

@@ -33,6 +33,9 @@ function facts(): TransportFacts {
     role: "member" as const,
     up: true,
     bytesIn: 10 * peer,
+    lanes: peer,
+    laneFramesFirst: 11,
+    laneBytesOut: 12,
     queuedBytes: { blocks: 5, bulk: 7 },
   }));
   return { peers, refused: newRefusalCounters(), handshakes: 0 };
@@ -203,6 +206,9 @@ describe("createMetrics", () => {
       expect(value(text, "quorate_propose_to_commit_seconds_sum")).toBeCloseTo(0.006);
       expect(value(text, 'quorate_peer_bytes_total{peer="d",direction="in"}')).toBe(30);
       expect(value(text, 'quorate_peer_queued_bytes{peer="d",channel="bulk"}')).toBe(7);
+      expect(value(text, 'quorate_peer_lanes{peer="d"}')).toBe(3);
+      expect(value(text, 'quorate_peer_lane_frames_total{peer="d"}')).toBe(11);
+      expect(value(text, 'quorate_peer_lane_bytes_total{peer="d",direction="out"}')).toBe(12);
     }
   });
 

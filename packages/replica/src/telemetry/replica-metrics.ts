@@ -433,6 +433,35 @@ export function addTransportMetrics({ gauge, counterOf }: Instruments, facts: ()
     ["peer", "direction"],
   );
   gauge(
+    "peer_lanes",
+    "Open lanes of the link with the member.",
+    forPeers(({ lanes }, set) => set(lanes)),
+    ["peer"],
+  );
+  counterOf(
+    "peer_lane_frames_total",
+    "Frames of the member that a lane has delivered first. They show lost packets, but also jitter.",
+    forPeers(({ laneFramesFirst }, set) => set(laneFramesFirst)),
+    ["peer"],
+  );
+  counterOf(
+    "peer_lane_bytes_total",
+    "Bytes of the copies on the lanes of the link with the member, by direction.",
+    forPeers(({ laneBytesIn, laneBytesOut }, set) => {
+      set(laneBytesIn, { direction: "in" });
+      set(laneBytesOut, { direction: "out" });
+    }),
+    ["peer", "direction"],
+  );
+  counterOf(
+    "peer_lanes_ended_total",
+    "Lanes that ended while the link with the member stayed up, by reason.",
+    forPeers(({ lanesEnded }, set) => {
+      for (const [reason, count] of Object.entries(lanesEnded)) set(count, { reason });
+    }),
+    ["peer", "reason"],
+  );
+  gauge(
     "peer_queued_bytes",
     "Bytes waiting to be sent to the member, by channel.",
     forPeers(({ queuedBytes }, set) => {

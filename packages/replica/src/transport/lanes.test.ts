@@ -37,7 +37,8 @@ interface Connection {
 
 /** One direction of a link. `arrival` returns when the bytes arrive on a connection. Connection 0 is `blocks`. */
 function newLink(arrival: (connection: number, bytes: number) => number = () => now) {
-  const [sender, receiver] = [newEnd(), newEnd()];
+  const sender = newEnd();
+  const receiver = newEnd();
   const connections: Connection[] = [{ queue: [], receive: (bytes) => receiver.lanes.received(bytes) }];
   const send = (to: number, bytes: Uint8Array) => connections[to]!.queue.push({ bytes, at: arrival(to, bytes.length) });
   const pass = ({ queue, receive }: Connection): void => {
@@ -51,8 +52,14 @@ function newLink(arrival: (connection: number, bytes: number) => number = () => 
       isOpen = false;
       for (const { owner } of wires) owner.ended("closed", "");
     };
-    const near: LaneWire = newWire((bytes) => send(index, bytes), () => end(far));
-    const far: LaneWire = newWire(() => {}, () => end(near));
+    const near: LaneWire = newWire(
+      (bytes) => send(index, bytes),
+      () => end(far),
+    );
+    const far: LaneWire = newWire(
+      () => {},
+      () => end(near),
+    );
     connections.push({ queue: [], receive: (bytes) => isOpen && far.owner.frame(bytes), break: () => end(near, far) });
     receiver.lanes.add(far);
     sender.lanes.add(near);
@@ -64,7 +71,8 @@ function newLink(arrival: (connection: number, bytes: number) => number = () => 
   };
   /** Writes a frame every 10 ms, and opens lanes as the transport does. Returns the mean delay of the frames. */
   const run = (seconds: number, size = 100, kind = 1): number => {
-    let [delayMs, frames] = [0, 0];
+    let delayMs = 0;
+    let frames = 0;
     for (const end = now + 1000 * seconds; now < end; now += 2) {
       if (now % 1000 === 0 && sender.lanes.mayGrow(now) && receiver.lanes.mayGrow(now)) addLane();
       if (now % 10 === 0) {
@@ -72,7 +80,7 @@ function newLink(arrival: (connection: number, bytes: number) => number = () => 
         frame.writeUInt32BE(now, 1);
         write(frame);
       }
-      for (const connection of connections) while (connection.queue[0]?.at! <= now) pass(connection);
+      for (const connection of connections) while ((connection.queue[0]?.at ?? Infinity) <= now) pass(connection);
       for (const frame of receiver.delivered.splice(0)) {
         delayMs += now - Buffer.from(frame).readUInt32BE(1);
         frames += 1;
@@ -136,19 +144,23 @@ it("keeps its lanes if the receiver pauses now and then, or its clock runs faste
   expect(link.receiver.counters.lanesEnded.congested).toBe(0);
 });
 
-it.each([10, 50, 200, 2000])("does not slow a thin link with a queue of %i ms, and returns when it is wide", (queueMs) => {
-  let kilobits = 300;
-  const without = newLink(bottleneck(() => kilobits, queueMs)).run(5, 100, HEADS);
-  const link = newLink(bottleneck(() => kilobits, queueMs));
-  expect(link.run(300)).toBeLessThan(1.15 * without);
-  expect(link.receiver.counters.lanesEnded.congested).toBeGreaterThan(0);
-  kilobits = 10_000;
-  link.run(420);
-  expect(link.sender.lanes.count).toBe(LANES_MAX);
-});
+it.each([10, 50, 200, 2000])(
+  "does not slow a thin link with a queue of %i ms, and returns when it is wide",
+  (queueMs) => {
+    let kilobits = 300;
+    const without = newLink(bottleneck(() => kilobits, queueMs)).run(5, 100, HEADS);
+    const link = newLink(bottleneck(() => kilobits, queueMs));
+    expect(link.run(300)).toBeLessThan(1.15 * without);
+    expect(link.receiver.counters.lanesEnded.congested).toBeGreaterThan(0);
+    kilobits = 10_000;
+    link.run(420);
+    expect(link.sender.lanes.count).toBe(LANES_MAX);
+  },
+);
 
 it.each([20, 100, 400, 1280])("sends at most four further bytes for each byte of frames of %i bytes", (size) => {
-  let [own, copies] = [0, 0];
+  let own = 0;
+  let copies = 0;
   const link = newLink((connection, bytes) => {
     if (connection === 0) own += bytes + 78;
     else copies += bytes + 78;

@@ -190,7 +190,7 @@ it("each frame arrives once and in order while lanes stall, overtake each other,
   const total = (of: (facts: ReturnType<(typeof members)[0]["facts"]>) => number): number =>
     members.reduce((sum, member) => sum + of(member.facts()), 0);
   for (let step = 0; step < scaled({ small: 400, all: 800, long: 5_000 }); step++) {
-    for (const member of members) member.broadcast(random() < 0.9 ? "blocks" : "bulk", 2 ** (11 * random()) | 0);
+    for (const member of members) member.broadcast(random() < 0.9 ? "blocks" : "bulk", (2 ** (11 * random())) | 0);
     await advance(20);
   }
   for (const [at, end] of members.entries())
