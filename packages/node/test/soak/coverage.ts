@@ -7,6 +7,7 @@ const OF_FAULTS = [
   "faults during the patch",
   "finished patches",
   "changes of the window",
+  "frames that a lane delivered first",
 ] as const;
 /** A shorter run may end before its patch. */
 const MINUTES_MIN = 16;

@@ -40,6 +40,8 @@ export const LASTING = 0;
 const HEAP = "--max-old-space-size=512";
 const PROBE = ["--expose-gc", "--import", new URL("heap-probe.mjs", import.meta.url).href];
 const LOG_CHARS = 3000;
+/** Each link with one of these members has lanes. The links between other members have none. */
+const WITH_LANES = ["r1", "r2"];
 /** Each delay is above the 1 ms from which a member sends riders. They differ, so that others can commit a rider before its sync. */
 const SYNC_DELAYS_MS = [4, 2, 12, 7];
 
@@ -65,6 +67,7 @@ export async function startReplicas(mode: Mode, ledger: object, journal: Journal
     encryptionFile,
     entry,
     etcd: true,
+    flags: ["--peers-lanes", WITH_LANES.join()],
     ledger,
     nodeFlags: [HEAP, ...PROBE],
     readyMs: PATIENCE_MS,
@@ -200,6 +203,7 @@ export class Replicas {
       };
       const syncs = metric("wal_fsync_seconds_count");
       if (1000 * metric("wal_fsync_seconds_sum") >= syncs * syncDelayMs(index)) add("slow syncs", syncs);
+      add("frames that a lane delivered first", metric("peer_lane_frames_total"));
       add("riders", metric("riders_total"));
       add("disconnects by the gate", metric("overload_disconnects_total"));
     };
