@@ -83,6 +83,16 @@ describe("a forwarder", () => {
     expect(copiesFor(cluster, 2).map((frame) => frame[8])).toEqual([6, 7, 8]);
   });
 
+  it("divides those bytes among the authors that a receiver can ask for", () => {
+    const start = (bulkBytesMax: number) => {
+      const cluster = new ScriptedCluster({ stakes: [1, 1, 1, 1], tuning: { bulkBytesMax } });
+      cluster.sendRounds(1, 6);
+      cluster.send(2, { kind: DETOUR, author: 1, after: 0, upTo: 100 });
+      return copiesFor(cluster, 2);
+    };
+    expect(start(2 * start(1)[0]!.length)).toHaveLength(1);
+  });
+
   it("forgets a detour with the link of its receiver", () => {
     const cluster = new ScriptedCluster();
     cluster.send(2, { kind: DETOUR, author: 1, after: 0, upTo: 100 });
