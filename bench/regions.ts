@@ -3,8 +3,9 @@
 import { chooseWindow, delaysBetween, encodeCommand, encodeUtf8, type RegionName } from "@quorate/core";
 import { committeeOf, createRng, equalStakes, World } from "@quorate/sim";
 import { mean, SEED } from "./latency.ts";
+import { lossyConnection } from "./lossy-connection.ts";
 
-const FIVE: readonly RegionName[] = ["virginia", "washington", "dublin", "tokyo", "saopaulo"];
+export const FIVE: readonly RegionName[] = ["virginia", "washington", "dublin", "tokyo", "saopaulo"];
 /** The window that `quorate init` chooses for the five regions. All cases use it, even those for which it is a bad choice. */
 const WINDOW = 16;
 const SETTLE_MS = 3_000;
@@ -31,7 +32,7 @@ interface Load {
   readonly forMs?: number;
   /** Whether the clients also read, and the reads are measured instead of the writes. */
   readonly measuresReads?: boolean;
-  /** The share of lost packets. TCP delivers a lost frame one round trip later, and the frames behind it wait. */
+  /** The share of lost packets. The links have no lanes. */
   readonly loss?: number;
   readonly syncMs?: number;
 }
@@ -40,7 +41,7 @@ const CASES: Readonly<Record<string, Load>> = {
   "five regions": { regions: FIVE },
   "five regions, reads": { regions: FIVE, measuresReads: true },
   "five regions, 1 write/s": { regions: FIVE, pauseMs: 5_000, forMs: 60_000 },
-  "five regions, 1 % lost": { regions: FIVE, loss: 0.01, forMs: 40_000 },
+  "five regions, 1 % lost, no lanes": { regions: FIVE, loss: 0.01, forMs: 40_000 },
   "three regions": { regions: FIVE.slice(0, 3) },
   "two zones and a far region": { regions: ["virginia", "virginia", "dublin"], syncMs: 0.5, forMs: 3_000 },
   "three zones": { regions: ["virginia", "virginia", "virginia"], syncMs: 0.5, forMs: 3_000 },
@@ -92,15 +93,15 @@ const committeeIn = ({ length }: readonly RegionName[]) =>
 function withLeaders({ loss = 0, measuresReads = false, pauseMs = PAUSE_MS, regions, syncMs = 0 }: Load) {
   const delay = delaysBetween(regions);
   const rng = createRng(`leaders ${SEED}`);
-  /** Returns the wait of a frame for its own loss, or for that of an earlier frame. A leader's links carry a frame for each write. */
-  const stall = (tripMs: number): number => {
-    if (loss === 0) return 0;
-    return rng.chance(loss) ? tripMs : Math.max(0, tripMs - rng.exponential(pauseMs / (loss * regions.length)));
-  };
-  const trip = (from: number, to: number): number => {
-    const ms = from === to ? 0 : 2 * delay(from, to);
-    return ms + stall(ms) + stall(ms);
-  };
+  /** The delays that losses add to the frames of each connection. A leader's links carry a frame for each write. */
+  const stalls = regions.map((_, from) =>
+    regions.map((_, to) => {
+      const addedMs = lossyConnection(2 * delay(from, to), loss, rng);
+      return Array.from({ length: loss === 0 ? 1 : 20_000 }, (_, frame) => addedMs((frame * pauseMs) / regions.length));
+    }),
+  );
+  const trip = (from: number, to: number): number =>
+    from === to ? 0 : 2 * delay(from, to) + rng.pick(stalls[from]![to]!) + rng.pick(stalls[to]![from]!);
   const request = (client: number, leader: number): number => {
     const majority = regions.map((_, to) => trip(leader, to)).sort((a, b) => a - b)[regions.length >> 1]!;
     return trip(client, leader) + majority + (measuresReads ? 0 : syncMs);
@@ -129,9 +130,12 @@ function simulate(load: Load, window: number): readonly number[] {
   if (loss !== undefined) {
     const losses = rng.fork("losses");
     const send = network.send.bind(network);
-    network.send = (from, ...rest) => {
-      network.slow(from, losses.chance(loss) ? 3 : 1);
-      return send(from, ...rest);
+    const connections = matrix.map((row) =>
+      row.map((ms) => ({ blocks: lossyConnection(2 * ms, loss, losses), bulk: lossyConnection(2 * ms, loss, losses) })),
+    );
+    network.send = (from, to, channel, frame) => {
+      network.slow(from, 1 + connections[from]![to]![channel](events.now) / delay(from, to));
+      send(from, to, channel, frame);
     };
   }
   const from = SETTLE_MS + WARM_MS;
