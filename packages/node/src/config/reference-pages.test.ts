@@ -48,6 +48,7 @@ describe("docs/reference/metrics.md", () => {
     const peers = [
       {
         ...newPeerCounters(),
+        lanes: 0,
         peer: 1,
         name: "b",
         role: "member" as const,
