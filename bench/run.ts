@@ -17,6 +17,8 @@
 //
 //   npm run bench                      latency in message delays
 //   npm run bench -- regions           latency of simulated members in distant regions, with a window, without, and with a leader
+//   npm run bench -- loss              latency and bytes of replicas and of etcd behind real links that lose packets, 20 s for
+//                                      each case (`loss 60`: 60 s); needs root on Linux
 //   npm run bench -- counts            calls, bytes, frames, syncs, signatures and hashes of a command; rewrites
 //                                      counts/counts.json
 //   npm run bench -- version PATH      small and large commands compared with another version; PATH is its bundled command
@@ -79,6 +81,7 @@ const PAUSE_RUNS = 5;
 const COMPARE_RUNS = 3;
 const ENCRYPTION_PAIRS = 5;
 const ARCHIVE_PAIRS = 5;
+const LOSS_SECONDS = 20;
 const HOUR_MIN = 60;
 const VALUE_MIB = 8;
 const SIZE_VALUE_BYTES = 500;
@@ -108,6 +111,7 @@ const sections: Sections = {
   ...overview,
   latency: () => benchLatency(),
   regions: () => several(benchRegions()),
+  loss: async (seconds) => (await import("./compare/lossy-links.ts")).benchLossyLinks(Number(seconds ?? LOSS_SECONDS)),
   counts: () => benchCounts(),
   counters: async () => (await import("./micro/counters.ts")).benchCounters(),
   longest: () => benchLongest(LONGEST_ENTRIES),

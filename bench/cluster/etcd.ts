@@ -13,7 +13,11 @@ export function etcdVersion(): string | undefined {
 }
 
 /** Starts the members of etcd, and resolves when all of them serve. Clients use the `http` address for gRPC. */
-export async function startEtcd(network: Network, program = "etcd"): Promise<Members> {
+export async function startEtcd(
+  network: Network,
+  program = "etcd",
+  flagsOf: (index: number) => readonly string[] = () => [],
+): Promise<Members> {
   const cluster = network.members.map(({ peer }, index) => `${nameOf(index)}=https://${print(peer)}`).join(",");
   const members = new Members(network, {
     name: "etcd",
@@ -25,6 +29,7 @@ export async function startEtcd(network: Network, program = "etcd"): Promise<Mem
         ...["--listen-peer-urls", `https://${print(peer)}`, "--initial-advertise-peer-urls", `https://${print(peer)}`],
         ...["--initial-cluster", cluster, "--initial-cluster-state", "new", "--peer-auto-tls"],
         ...["--logger", "zap", "--log-outputs", "stderr"],
+        ...flagsOf(index),
       ];
     },
     // etcd also reads its flags from ETCD_ variables.

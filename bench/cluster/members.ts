@@ -164,6 +164,7 @@ export async function startReplicas(
       })),
       fault: { byzantine, crash: defaultCrash(network.members.length, byzantine) },
       durability: "fsync",
+      regions: network.regions,
       valueMib,
       services,
     });

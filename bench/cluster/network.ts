@@ -1,6 +1,7 @@
 // The networks of a run: loopback, or a network namespace for each member, whose links can be cut.
 import { execFileSync } from "node:child_process";
 import { existsSync } from "node:fs";
+import type { RegionName } from "@quorate/core";
 import type { Address } from "@quorate/server";
 import { freePorts } from "@quorate/test-kit";
 
@@ -18,6 +19,8 @@ export type Cut = "both ways" | "sending" | "receiving";
 
 export interface Network {
   readonly members: readonly MemberAddresses[];
+  /** The region of each member, if the links have the delays of regions. */
+  readonly regions?: readonly RegionName[];
   /** The additional flags of `quorate start` that a replica needs in this network. */
   readonly flags: readonly string[];
   /**
@@ -53,6 +56,9 @@ const SUBNET = "10.213.77";
 const UNUSED_MAC = "02:00:00:00:00:01";
 const PREFIX = "quorate-";
 
+/** Returns the name of the namespace of a member, or of another owner. */
+export const namespaceOf = (owner: string | number): string => `${PREFIX}${process.pid}-${owner}`;
+
 /** Returns the reason why network namespaces are unavailable on this machine, or undefined if they work. */
 export function namespacesProblem(): string | undefined {
   if (process.platform !== "linux") return "network namespaces need Linux";
@@ -81,7 +87,6 @@ export function namespacesProblem(): string | undefined {
  */
 export function inNamespaces(replicas: number): Network {
   removeAbandoned();
-  const namespaceOf = (owner: string | number): string => `${PREFIX}${process.pid}-${owner}`;
   const hub = namespaceOf("hub");
   const created: string[] = [];
   const host = (index: number): string => `${SUBNET}.${index + 1}`;
@@ -155,6 +160,6 @@ function removeAbandoned(): void {
   }
 }
 
-function ip(...args: readonly string[]): string {
+export function ip(...args: readonly string[]): string {
   return execFileSync("ip", args, { encoding: "utf8", stdio: ["ignore", "pipe", "pipe"] });
 }
