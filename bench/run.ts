@@ -111,7 +111,7 @@ const sections: Sections = {
   ...overview,
   latency: () => benchLatency(),
   regions: () => several(benchRegions()),
-  loss: async (seconds) => (await import("./compare/lossy-links.ts")).benchLossyLinks(Number(seconds ?? LOSS_SECONDS)),
+  loss: async (seconds) => (await import("./lossy-links.ts")).benchLossyLinks(Number(seconds ?? LOSS_SECONDS)),
   counts: () => benchCounts(),
   counters: async () => (await import("./micro/counters.ts")).benchCounters(),
   longest: () => benchLongest(LONGEST_ENTRIES),

@@ -4,18 +4,18 @@ import { execFile } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { LOADER } from "@quorate/test-kit";
-import type { Findings } from "../../packages/sim/src/cli/experiment.ts";
-import { ETCD_VERSION, etcd } from "../../services/etcd/test/programs/tools.ts";
-import { copyBundle } from "../cluster/bundle.ts";
-import { startEtcd } from "../cluster/etcd.ts";
-import { now, pause } from "../cluster/load/clock.ts";
-import type { ProtocolName } from "../cluster/load/messages.ts";
-import type { Latencies, RandomWrites } from "../cluster/load/random-writes.ts";
-import { type Members, startReplicas } from "../cluster/members.ts";
-import type { Network } from "../cluster/network.ts";
-import { openWideNetwork, type WideNetwork, wideNetworkProblem } from "../cluster/wide-network.ts";
-import { mean } from "../latency.ts";
-import { FIVE } from "../regions.ts";
+import type { Findings } from "../packages/sim/src/cli/experiment.ts";
+import { ETCD_VERSION, etcd } from "../services/etcd/test/programs/tools.ts";
+import { copyBundle } from "./cluster/bundle.ts";
+import { startEtcd } from "./cluster/etcd.ts";
+import { now, pause } from "./cluster/load/clock.ts";
+import type { ProtocolName } from "./cluster/load/messages.ts";
+import type { Latencies, RandomWrites } from "./cluster/load/random-writes.ts";
+import { type Members, startReplicas } from "./cluster/members.ts";
+import type { Network } from "./cluster/network.ts";
+import { openWideNetwork, type WideNetwork, wideNetworkProblem } from "./cluster/wide-network.ts";
+import { mean } from "./latency.ts";
+import { FIVE } from "./regions.ts";
 
 /** The warm-up lets lanes open, and lets the members notice a dead link. */
 const LOAD = { perSecond: 125, valueBytes: 100, warmMs: 8_000 };
@@ -101,7 +101,7 @@ async function measure({ protocol, start }: System, forMs: number): Promise<read
 }
 
 async function write(network: WideNetwork, load: RandomWrites): Promise<Result> {
-  const script = fileURLToPath(new URL("../cluster/load/random-writes.ts", import.meta.url));
+  const script = fileURLToPath(new URL("./cluster/load/random-writes.ts", import.meta.url));
   const [program = "", ...words] = network.atClients([
     process.execPath,
     "--conditions=@quorate/source",
