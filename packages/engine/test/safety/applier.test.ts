@@ -3,6 +3,7 @@ import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { Applier } from "../../src/apply/applier.ts";
 import { Backlog, weightOf } from "../../src/apply/backlog.ts";
+import { READ_BYTES } from "../../src/apply/stored-blocks.ts";
 import { DEFAULT_RULES, DEFAULT_TUNING, type Tuning } from "../../src/options.ts";
 import type { CommitPoint, EngineCommit } from "../../src/order/commit.ts";
 import type { Progress } from "../../src/ports.ts";
@@ -229,6 +230,31 @@ describe("a member with thousands of commits to apply", () => {
     { tuning: { blockBytesMax: BYTES / 2 + 1 }, roomBytes: 0, drops: false },
   ])("drops blocks with $tuning and $roomBytes bytes on its disk: $drops", ({ drops, ...setup }) => {
     expect(openBehind(setup).applier.dropsBlocks).toBe(drops);
+  });
+
+  it("counts only the rounds after its last applied commit against the limit of headers", () => {
+    const { applier, core, run } = openBehind();
+    core.dag.members = 33;
+    for (let slice = 0; slice < 2; slice++) run();
+    expect(applier.dropsBlocks).toBe(false);
+  });
+
+  it("takes one read of unordered blocks, however small the memory for blocks is", () => {
+    const { applier, core } = openApplier(new Machine(), { tuning: { blockBytesMax: 0 } });
+    Object.assign(core.committer, { needed: [{}], unorderedBytes: READ_BYTES });
+    expect(applier.dropsBlocks).toBe(false);
+    core.committer.unorderedBytes += 1;
+    expect(applier.dropsBlocks).toBe(true);
+  });
+
+  it("does not count an idle time after its backlog as work", () => {
+    const { backlog, clock, derive, ports, run } = openBehind();
+    while (backlog.commits.length > 0) run();
+    ports.shortcut.applied.mockClear();
+    clock.idleMs += 60_000;
+    derive(1);
+    run();
+    expect(ports.shortcut.applied).not.toHaveBeenCalled();
   });
 
   it("drops blocks if their headers alone take too much memory, but not without a backlog", () => {

@@ -30,8 +30,11 @@ const KINDS = [
 const DRAWS_MAX = 50;
 
 /** Whether the cluster tolerates a dead link beside its Byzantine members. A skip of fatal work needs all links. */
-function hasRoom({ adversaries, ending, fault, script, stakes, survivesFatalWork }: Scenario): boolean {
+function hasRoom({ adversaries, ending, fault, faults, script, stakes, survivesFatalWork }: Scenario): boolean {
   if (survivesFatalWork === true) return false;
+  // Such a script makes one member Byzantine in the new fault model, and can destroy the disk of another one.
+  if (script !== undefined && faults.some(({ fault }) => fault.verb === "change" && fault.change === "model"))
+    return false;
   // A script can let the racing member of the ending attack from the start, where the bounds of the nemesis do not see it.
   const racing = script === undefined ? [] : (ending?.fates ?? []).filter(({ fate }) => fate === "racing");
   const byzantine = [...adversaries.members, ...racing.map(({ member }) => member)];
