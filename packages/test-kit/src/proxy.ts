@@ -14,6 +14,8 @@ export interface ProxyOptions {
   readonly replicas?: readonly number[];
   /** The path of another build's bundled `quorate` command, to run instead of this build. */
   readonly entry?: string;
+  /** Further options of the command. */
+  readonly flags?: readonly string[];
   /** The file descriptor that gets the proxy's log. */
   readonly log?: number;
 }
@@ -32,7 +34,7 @@ export async function startProxy(cluster: ProcessCluster, options: ProxyOptions 
   const { entry, log, port = free!, replicas = cluster.serving.toSorted((a, b) => a - b) } = options;
   const { ca } = cluster.secrets ?? {};
   const urls = replicas.map((at) => `${ca === undefined ? "redis" : "rediss"}://127.0.0.1:${cluster.redisPort(at)}`);
-  const flags = ["--listen", `127.0.0.1:${port}`, "--metrics", `127.0.0.1:${metricsPort}`];
+  const flags = ["--listen", `127.0.0.1:${port}`, "--metrics", `127.0.0.1:${metricsPort}`, ...(options.flags ?? [])];
   const env = { ...environment(), NODE_EXTRA_CA_CERTS: ca };
   const quorate = entry === undefined ? await quorateCommand() : [process.execPath, entry];
   const child = startProcess([...quorate, "proxy", ...flags, ...urls], {

@@ -43,6 +43,14 @@ export interface GateHost {
   readonly logger: Logger;
 }
 
+/** The program behind a listener. */
+export interface Guarded {
+  readonly logger: Logger;
+  needsSignIn(): boolean;
+  /** Counts a connection that the gate has closed. */
+  count(reason: OverloadReason): void;
+}
+
 /** The last connection that the gate has closed. */
 export interface Overload {
   readonly server: string;
@@ -100,10 +108,26 @@ export class Gate {
     this.#strangersMemory.bytesMax = STRANGERS_SHARE * bytes;
   }
 
-  /** Passes all future connections of a listener through the gate. */
-  guard(server: Server, name: string, host: GateHost): void {
+  /** Passes all future connections of a replica's listener through the gate. */
+  guard(server: Server, name: string, { access, instruments, logger }: GateHost): void {
+    const help = "Client connections that the replica closed because of an overload, by reason.";
+    const counter = instruments.counter("overload_disconnects_total", help, ["server", "reason"]);
+    if (!this.#hasGauge)
+      instruments.gauge("client_memory_bytes", "Memory that all servers keep for their clients.", (set) =>
+        set(this.memory.bytes),
+      );
+    this.#hasGauge = true;
+    this.guardFor(server, name, {
+      logger,
+      needsSignIn: () => access.anonymous === undefined,
+      count: (reason) => counter.inc({ server: name, reason }),
+    });
+  }
+
+  /** Like `guard`, for a program with metrics of its own, such as the proxy. */
+  guardFor(server: Server, name: string, guarded: Guarded): void {
     shrinkBufferPool();
-    const parts = this.#partsFor(name, host);
+    const parts = this.#partsFor(name, guarded);
     const ready = server instanceof TlsServer ? "secureConnection" : "connection";
     server.prependListener(ready, (socket: Socket) => {
       const client = gatedClient(tcpOf(socket));
@@ -132,14 +156,7 @@ export class Gate {
     if (server instanceof HttpServer || server instanceof HttpsServer) server.on(ready, readThroughStream);
   }
 
-  #partsFor(server: string, { access, instruments, logger }: GateHost): GateParts {
-    const help = "Client connections that the replica closed because of an overload, by reason.";
-    const counter = instruments.counter("overload_disconnects_total", help, ["server", "reason"]);
-    if (!this.#hasGauge)
-      instruments.gauge("client_memory_bytes", "Memory that all servers keep for their clients.", (set) =>
-        set(this.memory.bytes),
-      );
-    this.#hasGauge = true;
+  #partsFor(server: string, { count, logger, needsSignIn }: Guarded): GateParts {
     return {
       turns: this.#turns,
       tlsTurns: this.#tlsTurns,
@@ -147,12 +164,12 @@ export class Gate {
       strangers: this.#strangers,
       strangersMemory: this.#strangersMemory,
       tlsMemory: this.tlsMemory,
-      needsSignIn: () => access.anonymous === undefined,
+      needsSignIn,
       report: ({ address, user }, reason, bytes) => {
         const at = performance.now();
         const total = (this.#last?.total ?? 0) + 1;
         this.#last = { server, reason, at, total };
-        counter.inc({ server, reason });
+        count(reason);
         if (at < this.#logAt) return;
         this.#logAt = at + LOG_MS;
         logger.warn({ server, address, user, reason, bytes, total }, "closed a client because of an overload");

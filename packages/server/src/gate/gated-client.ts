@@ -51,6 +51,8 @@ export class GatedClient implements MemoryUser, WaitingInput {
   user: string | undefined;
   /** Called before the gate closes the connection because of an overload. */
   onOverload: (() => void) | undefined;
+  /** Called as soon as the client has closed its side. The socket reports that only after all waiting input. */
+  onEnd: (() => void) | undefined;
   readonly #parts: GateParts;
   readonly #tcp: Socket;
   readonly #waiting = new ChunkQueue();
@@ -267,6 +269,7 @@ export class GatedClient implements MemoryUser, WaitingInput {
     }
     this.#account();
     this.#proceed();
+    if (chunk === null) this.onEnd?.();
     return this.#mayRead;
   }
 

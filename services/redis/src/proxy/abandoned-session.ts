@@ -8,6 +8,7 @@ import type { OpenSession } from "./requests.ts";
 import { type LinkUser, Switcher } from "./switcher.ts";
 
 export class AbandonedSession implements LinkUser, ProxyTask {
+  readonly lane = "busy";
   readonly #session: OpenSession;
   readonly #host: ProxyHost;
   readonly #switcher: Switcher;

@@ -20,6 +20,12 @@ export class KeptState {
     return false;
   }
 
+  /** The user that the sign-in names. A token alone names none. */
+  get user(): string | undefined {
+    const name = /^\*3\r\n\$4\r\nAUTH\r\n\$\d+\r\n(.*)\r\n/.exec(this.get(PART.signIn))?.[1];
+    return name === undefined ? undefined : copyOf(name);
+  }
+
   get(part: string): ByteString {
     return this.#parts.get(part) ?? "";
   }

@@ -1,7 +1,8 @@
 // The limits of a proxy. It measures times by counting its own checks, so a proxy that was frozen blames no replica.
 import { HELD_BYTES_MAX } from "@quorate/server";
+import { DEFAULT_REDIS_LIMITS, type RedisLimits } from "../server/limits.ts";
 
-export interface ProxyLimits {
+export interface ProxyLimits extends Pick<RedisLimits, "clientsMax" | "handshakeMs" | "stallMs"> {
   /** The time between two checks of the replicas and the clients. */
   readonly checkMs: number;
   /** The time without an answer after which a replica counts as silent. */
@@ -23,8 +24,7 @@ export interface ProxyLimits {
   readonly sessionIdleMs: number;
   /** The time that received requests have to finish when the proxy stops. */
   readonly drainMs: number;
-  readonly clientsMax: number;
-  /** The memory limit for all clients together. Above it, the client with the largest buffers is disconnected. */
+  /** The memory limit for all clients together. Above it, the user with the most memory loses its largest connection. */
   readonly heldBytesMax: number;
 }
 
@@ -38,6 +38,8 @@ export const DEFAULT_PROXY_LIMITS: ProxyLimits = {
   backoffMs: 1000,
   sessionIdleMs: 10_000,
   drainMs: 5000,
-  clientsMax: 10_000,
+  clientsMax: DEFAULT_REDIS_LIMITS.clientsMax,
+  handshakeMs: DEFAULT_REDIS_LIMITS.handshakeMs,
+  stallMs: DEFAULT_REDIS_LIMITS.stallMs,
   heldBytesMax: HELD_BYTES_MAX,
 };

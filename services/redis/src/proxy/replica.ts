@@ -2,10 +2,11 @@
 import { type Address, printAddress } from "@quorate/server";
 import { z } from "zod";
 import { RespClient, type RespReply } from "../client/resp-client.ts";
-import { LINK_VERSION, type Readiness, type Status, VERSION_MISMATCH } from "../server/links/proxy-protocol.ts";
+import { LINK_VERSIONS, type Readiness, type Status, VERSION_MISMATCH } from "../server/links/proxy-protocol.ts";
 import type { ProxyLimits } from "./limits.ts";
 
 const statusSchema: z.ZodType<Status> = z.tuple([
+  z.string().regex(/^\d+$/),
   z.string(),
   z.string(),
   z.enum(["ready", "slow", "unready"]),
@@ -13,6 +14,7 @@ const statusSchema: z.ZodType<Status> = z.tuple([
   z.string(),
   z.string(),
   z.string().regex(/^\d+$/),
+  z.enum(["open", "sign-in"]),
 ]);
 
 /** A replica is distant if its round trip is longer than the shortest by more than this. The zones of one region differ by less. */
@@ -24,7 +26,7 @@ export interface ReplicaHost {
   readonly limits: ProxyLimits;
   readonly tls: boolean;
   /** Rejects if the proxy must not use the cluster of this replica. */
-  admit(replica: Replica, restoredFrom: string): Promise<void>;
+  admit(replica: Replica, restoredFrom: string, needsSignIn: boolean): Promise<void>;
   changed(replica: Replica, why: string | undefined): void;
 }
 
@@ -39,6 +41,8 @@ export class Replica {
   state: Readiness | "unknown" | "silent" | "down" = "unknown";
   /** The name of the member or observer. Two addresses may lead to the same one. */
   member = "";
+  /** The version of the link that the replica has chosen. */
+  linkVersion = "";
   runId = "";
   clusterId = "";
   lastCommit = 0;
@@ -172,11 +176,12 @@ export class Replica {
   async #askStatus(): Promise<void> {
     this.#askedMs = 0;
     try {
-      const [clusterId, member, readiness, lag, runId, restoredFrom, lastCommit] = statusSchema.parse(
-        await this.ask("STATUS", LINK_VERSION),
+      const [version, clusterId, member, readiness, lag, runId, restoredFrom, lastCommit, access] = statusSchema.parse(
+        await this.ask("STATUS", String(LINK_VERSIONS.lowest), String(LINK_VERSIONS.highest)),
       );
       this.clusterId = clusterId;
-      if (readiness !== "unready") await this.#host.admit(this, restoredFrom);
+      if (readiness !== "unready") await this.#host.admit(this, restoredFrom, access === "sign-in");
+      this.linkVersion = version;
       this.member = member;
       this.runId = runId;
       this.lastCommit = Number(lastCommit);

@@ -5,7 +5,7 @@ import { atEnd, encode, type RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { encoded } from "@quorate/test-kit/driver";
 import { describe, expect, it, vi } from "vitest";
-import { LINK_VERSION, SESSION_MS } from "../../src/server/links/proxy-protocol.ts";
+import { LINK_VERSIONS, SESSION_MS } from "../../src/server/links/proxy-protocol.ts";
 import { openTestServer } from "../server/open-server.ts";
 import {
   ask,
@@ -570,7 +570,7 @@ describe("a replica", () => {
       return frames;
     };
     await run(
-      `PROXY LINK name ${replica.genesis.clusterId} ${LINK_VERSION}; AUTH ann secret; PROXY RESTORED; PROXY ATTACH none 1`,
+      `PROXY LINK name ${replica.genesis.clusterId} ${LINK_VERSIONS.highest}; AUTH ann secret; PROXY RESTORED; PROXY ATTACH none 1`,
     );
     await run(`PROXY NUMBER 1 0; GET a; PROXY ATTACH ${(await sessionsOf(direct))[0]} 2`);
     await ask(direct, `ACL SETUSER ann ${rule}`);

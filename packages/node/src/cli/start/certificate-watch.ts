@@ -4,14 +4,14 @@
 // checks in a row have read the same content. If the files are invalid, the server keeps its certificate.
 import { readFile } from "node:fs/promises";
 import { type Logger, type ServerTls, validUntil } from "@quorate/server";
-import type { ReplicaConfig, TlsFiles } from "../../config/replica-config.ts";
+import type { TlsFiles } from "../../config/replica-config.ts";
 
 const CHECK_MS = 1000;
 const DAY_MS = 86_400_000;
 const WARNING_DAYS = 30;
 
 export interface CertificateWatchOptions {
-  readonly servers: ReplicaConfig["servers"];
+  readonly servers: ReadonlyMap<string, { readonly tls: TlsFiles | undefined }>;
   /** The certificates that the servers use now, by server name. */
   readonly certificates: ReadonlyMap<string, ServerTls>;
   /** Gives a server a new certificate. Throws if the certificate is invalid. */
@@ -54,7 +54,7 @@ function watchServer(
     }
   };
   const check = async (): Promise<void> => {
-    const found = await read(files).catch((error: Error) => error);
+    const found = await readTlsFiles(files).catch((error: Error) => error);
     if (isEnded) return;
     const content = found instanceof Error ? found.message : contentOf(found);
     if (content === previous && content !== handled) {
@@ -77,7 +77,7 @@ function watchServer(
 
 const contentOf = ({ ca, cert, key }: ServerTls): string => JSON.stringify([cert, key, ca]);
 
-async function read({ ca, certificate, key }: TlsFiles): Promise<ServerTls> {
+export async function readTlsFiles({ ca, certificate, key }: TlsFiles): Promise<ServerTls> {
   return {
     cert: await readFile(certificate, "utf8"),
     key: await readFile(key, "utf8"),

@@ -168,13 +168,19 @@ export function applyReport(context: CommandContext, report: Report): boolean {
     hasSwitch ||= change.action === "hold" && hasOtherHold;
     if (change.action === "end") releaseEarlierHolds(records, trusting, change);
   }
-  // A proxy has one queue for all switches, so the subscribers of any share may wait behind this one.
+  // The subscribers of a proxy share one queue, so those of any share may wait behind this one.
   if (hasSwitch)
-    for (const each of shares.filter(isDoubted))
+    for (const each of shares.filter((each) => isDoubted(each) && !mustMakeRoom(each, shares)))
       each.holdsUntil = Math.min(each.misses + SWITCH_MISSES, SWITCH_MISSES_MAX);
   if (share.bytes > SHARE_BYTES_MAX) throw errors.subscriberShares();
   saveShares(context, shares);
   return true;
+}
+
+/** Whether a share is the oldest of a replica that has no room for another one. Its holds would delay the replica's next start. */
+function mustMakeRoom(share: Share, shares: readonly Share[]): boolean {
+  const own = shares.filter(({ replica }) => replica === share.replica);
+  return own.length >= SHARES_PER_REPLICA_MAX && own[0] === share;
 }
 
 function setCount(records: HostRecords, share: Share, [kind, name, count]: Count): void {

@@ -18,6 +18,7 @@ import {
 } from "../replies.ts";
 import type { ClientView, CommandCall, ServerCommand, ServerView } from "../server-command.ts";
 import { nameRefusal } from "./client.ts";
+import { modeOf } from "./cluster.ts";
 
 const ping: ServerCommand = {
   name: "PING",
@@ -302,7 +303,7 @@ const hello: ServerCommand = {
       version: bulk(REDIS_VERSION),
       proto: integer(protocol),
       id: integer(client.id),
-      mode: bulk("standalone"),
+      mode: bulk(modeOf(client)),
       role: bulk("master"),
       modules: EMPTY,
     });

@@ -6,6 +6,7 @@ import { type RunningReplica, systemMemoryBytes } from "@quorate/server";
 import { REDIS_VERSION } from "../../module/version.ts";
 import { readLimit } from "../replicated-parameters.ts";
 import type { CommandCall, ServerCommand, ServerView } from "../server-command.ts";
+import { modeOf } from "./cluster.ts";
 import { modulesOf } from "./modules.ts";
 
 /** The fields of one INFO section, by name. A list value produces several lines with the same name. */
@@ -16,14 +17,14 @@ const PERCENTILES = [50, 99, 99.9];
 
 const flag = (is: boolean): number => (is ? 1 : 0);
 
-const server: Section = ({ replica, port }) => {
+const server: Section = ({ replica, port }, { client }) => {
   const { version, replica: self } = replica.status();
   return {
     redis_version: REDIS_VERSION,
     redis_git_sha1: "00000000",
     redis_git_dirty: 0,
     redis_build_id: version,
-    redis_mode: "standalone",
+    redis_mode: modeOf(client),
     os: process.platform,
     arch_bits: 64,
     multiplexing_api: "libuv",
@@ -190,7 +191,7 @@ const modules: Section = (server) => ({
   ),
 });
 
-const cluster: Section = () => ({ cluster_enabled: 0 });
+const cluster: Section = (_, { client }) => ({ cluster_enabled: flag(modeOf(client) === "cluster") });
 
 /**
  * The `keyspace` section of INFO, with the number of keys in each database. `avg_ttl` is 0, as in Redis before it has an estimate.

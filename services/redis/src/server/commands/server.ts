@@ -1,4 +1,4 @@
-// Commands about the server: CONFIG, SAVE, ROLE, SLOWLOG, LATENCY, MEMORY, CLUSTER, and those that are not supported.
+// Commands about the server: CONFIG, SAVE, ROLE, SLOWLOG, LATENCY, MEMORY, and those that are not supported.
 import { type ByteString, bytesOf, CommandError, DEFAULT_USER, type Reply } from "@quorate/machine";
 import { isReplicated, settingWords } from "../replicated-parameters.ts";
 import {
@@ -19,6 +19,7 @@ import {
 } from "../replies.ts";
 import { type CommandCall, resetStatistics, type ServerCommand, type ServerView } from "../server-command.ts";
 import { keepSignedIn } from "./acl.ts";
+import { asking, cluster } from "./cluster.ts";
 import { nameGlob } from "./command.ts";
 import { moduleCommand } from "./modules.ts";
 import { SYNC_COMMANDS } from "./sync.ts";
@@ -304,23 +305,6 @@ const config: ServerCommand = {
     }
   },
 };
-
-const cluster: ServerCommand = {
-  name: "CLUSTER",
-  arity: -2,
-  group: "cluster",
-  need: "rules",
-  summary:
-    "Always fails, as in a Redis server without cluster mode: every replica has all keys, so no client is redirected.",
-  syntax: "CLUSTER subcommand [argument ...]",
-  subcommands: ["help"],
-  run: ({ args: [subcommand] }) =>
-    subcommand?.toLowerCase() === "help"
-      ? help("CLUSTER", {})
-      : error("ERR This instance has cluster support disabled"),
-};
-
-const asking: ServerCommand = { ...cluster, name: "ASKING", arity: 1, syntax: "ASKING", subcommands: [] };
 
 const refused = (name: string, why: string): ServerCommand => ({
   name,

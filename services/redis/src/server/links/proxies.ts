@@ -26,10 +26,11 @@ export class Proxies {
   }
 
   /** Returns the answer to `PROXY STATUS`. */
-  status(): Status {
+  status(version: number, needsSignIn: boolean): Status {
     const { appliedIndex, genesis, name } = this.#replica;
     const lag = performance.now() - this.#currentAt > SLOW_MS ? "behind" : "current";
     return [
+      String(version),
       genesis.clusterId,
       name,
       this.#readiness(),
@@ -37,6 +38,7 @@ export class Proxies {
       this.#runId,
       genesis.restoredFrom ?? "",
       String(appliedIndex),
+      needsSignIn ? "sign-in" : "open",
     ];
   }
 
