@@ -266,6 +266,16 @@ describe("the account", () => {
 });
 
 describe("a stranger", () => {
+  it("cannot end the process by reading late, so that exactly one short write waits behind a long one", async () => {
+    const { gate, pair, reasons } = await openGate({ hasUsers: true, bytesMax: 2 ** 30 });
+    const { far, near } = await pair();
+    near.write(Buffer.alloc(16 * 1024 * 1024));
+    near.write("short");
+    far.resume();
+    await waitUntil(() => gate.memory.bytes === 0);
+    expect(reasons).toEqual([]);
+  });
+
   it("may send a large request while its credentials are checked", async () => {
     const { client, far, near } = await (await openGate({ hasUsers: true })).pair();
     const check = waitUntil(() => client.bytes > 10_000);

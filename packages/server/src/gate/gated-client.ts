@@ -72,7 +72,9 @@ export class GatedClient implements MemoryUser, WaitingInput {
   #reservedBytes = 0;
   /** The bytes that the parser has got since the server last had output. */
   #unansweredBytes = 0;
-  #writtenBytes = 0;
+  /** Returns the number of writes to the socket. `#notedWrites` is its result when the gate has last asked. */
+  #writes = (): number => 0;
+  #notedWrites = 0;
   #isInLane = false;
   #isEndWaiting = false;
   #readsAhead = false;
@@ -216,15 +218,12 @@ export class GatedClient implements MemoryUser, WaitingInput {
       this.#tls.endHandshake(socket as TLSSocket);
       limitKeyUpdates(socket as TLSSocket, () => this.disconnect("key-updates"));
     }
-    this.countWrites(socket);
+    this.#writes = watchUnsentWrites(socket, this.#addOverhead);
   }
 
   /** Counts the unsent writes of a stream. A server calls it only for a stream above the socket, such as that of a tunnel. */
   countWrites(stream: Writable): void {
-    watchUnsentWrites(stream, (moreBytes) => {
-      this.#overheadBytes += moreBytes;
-      this.#account();
-    });
+    watchUnsentWrites(stream, this.#addOverhead);
   }
 
   takeTurn(bytesMax: number): void {
@@ -233,6 +232,11 @@ export class GatedClient implements MemoryUser, WaitingInput {
     this.#account();
     this.#proceed();
   }
+
+  readonly #addOverhead = (moreBytes: number): void => {
+    this.#overheadBytes += moreBytes;
+    this.#account();
+  };
 
   #queueWork(): void {
     // In a lane of input, each small step would wait for a slice of every busy connection of the owner.
@@ -312,10 +316,9 @@ export class GatedClient implements MemoryUser, WaitingInput {
   }
 
   #noteAnswers(): void {
-    // With unsent output, `bytesWritten` would iterate over all of its chunks.
-    const written = this.#socket.writableLength > 0 ? undefined : this.#socket.bytesWritten;
-    if (written !== this.#writtenBytes) this.#unansweredBytes = 0;
-    this.#writtenBytes = written ?? this.#writtenBytes;
+    const writes = this.#writes();
+    if (writes !== this.#notedWrites || this.#socket.writableLength > 0) this.#unansweredBytes = 0;
+    this.#notedWrites = writes;
   }
 
   #account(): void {

@@ -10,9 +10,13 @@ type Written = (error?: Error | null) => void;
 /**
  * Calls `onChange` whenever a write begins to wait in the stream, and whenever waiting writes have been sent. The argument is the
  * change of their overhead in bytes. A single short write causes no call, because TLS reports each write as sent only later.
+ *
+ * Returns a function that tells the number of writes so far. Use it instead of `bytesWritten`, which throws if `onChange` is called
+ * while the stream takes a write from its queue.
  */
-export function watchUnsentWrites(stream: Writable, onChange: (moreBytes: number) => void): void {
+export function watchUnsentWrites(stream: Writable, onChange: (moreBytes: number) => void): () => number {
   const { _write, _writev, write } = stream;
+  let writes = 0;
   let unsent = 0;
   let reported = 0;
   const report = (): void => {
@@ -31,6 +35,7 @@ export function watchUnsentWrites(stream: Writable, onChange: (moreBytes: number
       report();
     };
   stream.write = (chunk: unknown, encoding?: unknown, done?: Written) => {
+    writes++;
     unsent++;
     // A text can be a tree with a node for each short reply, or a part of a longer text. Only a copy takes as much as its length.
     const kept = typeof chunk === "string" && stream.writableLength > 0 ? copyOf(chunk) : chunk;
@@ -40,4 +45,5 @@ export function watchUnsentWrites(stream: Writable, onChange: (moreBytes: number
   };
   stream._write = (chunk, encoding, done) => _write.call(stream, chunk, encoding, counting(1, done));
   if (_writev) stream._writev = (parts, done) => _writev.call(stream, parts, counting(parts.length, done));
+  return () => writes;
 }
