@@ -89,7 +89,7 @@ const RUN_BY: Readonly<Record<string, readonly string[]>> = {
   "docs/retries.md": [REDIS_PAGES],
   "docs/s3.md": ["packages/node/test/deploy/s3.all.test.ts"],
   "docs/search.md": ["services/search/test/module/docs.test.ts"],
-  "docs/server.md": ["scripts/pack.all.test.ts", GUIDES],
+  "docs/server.md": ["scripts/archive.all.test.ts", GUIDES],
   "docs/stake.md": ["packages/node/test/cli/stake-page.all.test.ts"],
   "docs/tenants.md": [REDIS_PAGES],
   "docs/tls.md": ["packages/node/test/cli/tls-page.all.test.ts", GUIDES],

@@ -5,16 +5,13 @@
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { freeOffset, freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it, type TestContext } from "vitest";
-import { blocksOf } from "../packages/node/test/cli/console-examples.ts";
-import { readPage } from "../packages/node/test/cli/page-shell.ts";
-import { followServerGuide } from "../packages/node/test/cli/server-guide.ts";
 import { guidePrograms, withPorts } from "../packages/node/test/embedding/guide.ts";
-import { type BuiltPackage, buildPackages, buildStandalone } from "./build/build.ts";
+import { type BuiltPackage, buildPackages } from "./build/build.ts";
 import { STABLE_PACKAGES, stableApiOf } from "./build/stable-api.ts";
 import { checkAuction, checkJobRunner, checkPresence } from "./testing/check-examples.ts";
 import { env, throwOutput, throwWithSignal } from "./testing/package-tools.ts";
@@ -39,8 +36,6 @@ describe("the published packages", () => {
    */
   let home: string;
   let program: string;
-  /** The folder in which the tarball for servers is installed, instead of `/usr/local`. */
-  let prefix: string;
   let registryError: string | undefined;
 
   const options = () => ({ cwd: home, env, timeout: 240_000 });
@@ -60,8 +55,6 @@ describe("the published packages", () => {
       registryError = "the npm registry is unreachable, so the installation is not tested";
       console.warn(registryError);
     });
-    prefix = temporaryDirectory("server");
-    if (registryError === undefined) await installStandalone();
   }, HOOK_MS);
 
   function needsInstallation(context: TestContext): void {
@@ -147,57 +140,8 @@ describe("the published packages", () => {
     expect(stdout).toBe(`"${longest}"\n`);
   });
 
-  /**
-   * Installs the standalone tarball for servers with the commands of docs/server.md, but under `prefix`.
-   */
-  async function installStandalone(): Promise<void> {
-    const { tarball } = buildStandalone(packages, prefix);
-    const [install, , copyUnit] = blocksOf(readPage("docs/server.md"))[1]!.split("\n");
-    const script = `${install}\n${copyUnit}`.replace(/\/usr\/local|\/etc\/systemd\/system/g, prefix);
-    // With --prefix, npm looks for its global settings below that folder, and would miss this machine's certificate authorities.
-    const { stdout: settings } = await run("npm", ["config", "get", "globalconfig"], options());
-    await run("sh", ["-ec", script], {
-      ...options(),
-      cwd: dirname(tarball),
-      env: { ...env, npm_config_prefer_offline: "true", npm_config_globalconfig: settings.trim() },
-    });
-  }
-
-  it("run a job queue and a lock on the cluster of the guide for servers, also after a kill and a restore", async (context) => {
+  it("have the compiled contracts, and need no compiler", (context) => {
     needsInstallation(context);
-    await followServerGuide(join(prefix, "bin/quorate"));
-  });
-
-  it("form one tarball that installs globally by itself, and runs a closed cluster with stake", async (context) => {
-    needsInstallation(context);
-    expect(existsSync(join(prefix, "quorate.service"))).toBe(true);
-    expect(readdirSync(join(prefix, "lib/node_modules/quorate/monitoring"))).toEqual(
-      expect.arrayContaining(["alerts.yml", "grafana-dashboard.json"]),
-    );
-    const installed = join(prefix, "lib/node_modules/quorate");
-    const { dependencies } = JSON.parse(readFileSync(join(installed, "package.json"), "utf8"));
-    // LMDB needs this package, and no package of the workspace names it.
-    expect(dependencies["ordered-binary"]).toBe(versionIn(root, "ordered-binary"));
-    for (const name of Object.keys(dependencies)) expect(versionIn(installed, name), name).toBe(dependencies[name]);
-    const program = join(prefix, "bin/quorate");
-    const dir = join(prefix, "cluster");
-    const ledger = join(prefix, "ledger.json");
-    const [peers, http] = await freePorts(2);
-    const owner = `0x${"1".repeat(40)}`;
-    writeFileSync(ledger, JSON.stringify({ chainId: 1337, stake: { owner } }));
-    await run(
-      program,
-      ["init", "--members", `a=127.0.0.1:${peers}`, "--dir", dir, "--secure", "--ledger", ledger],
-      options(),
-    );
-    const listen = ["--http-listen", `127.0.0.1:${http}`, "--redis-listen", "127.0.0.1:0"];
-    startProcess([program, "start", "--config", join(dir, "a/quorate.yaml"), ...listen], { env });
-    const token = readFileSync(join(dir, "admin.token"), "utf8").trim();
-    const remote = ["--url", `https://localhost:${http}`, "--cacert", join(dir, "ca.crt"), "--token", token];
-    const reply = () => run(program, ["call", ...remote, "EVAL", "return 6 * 7", "0"], options()).catch(String);
-    await expect.poll(reply, { timeout: 120_000 }).toMatchObject({ stdout: "(integer) 42\n" });
-    // The package has the compiled contracts, and no compiler.
-    expect((await run(program, ["stake", "list", ...remote], options())).stdout).toContain(`owner: ${owner}`);
     expect(existsSync(join(home, "node_modules/@quorate/ledger/artifacts/Governance.json"))).toBe(true);
   });
 

@@ -20,6 +20,25 @@ jobs:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
       - uses: ./.github/actions/prepare
       - run: .ci/run rest
+  archive:
+    strategy:
+      matrix:
+        runner: [ubuntu-latest, ubuntu-24.04-arm]
+    runs-on: ${{ matrix.runner }}
+    timeout-minutes: 30
+    steps:
+      - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
+      - uses: actions/setup-node@820762786026740c76f36085b0efc47a31fe5020 # v7.0.0
+        with:
+          node-version: "26"
+      - name: Require that the pinned package has the official binary of Node.js
+        run: |
+          version=$(node -p 'require("./scripts/build/node-release.json").version') arch=$(node -p process.arch)
+          cd "$RUNNER_TEMP"
+          curl -fsS "https://nodejs.org/dist/v$version/node-v$version-linux-$arch.tar.gz" | tar -xz
+          tar -xzf "$(npm pack --silent "node-linux-$arch@$version")"
+          cmp "node-v$version-linux-$arch/bin/node" package/bin/node
+      - run: npm run test:all -- scripts/archive
   nightly:
     runs-on: ubuntu-latest
     timeout-minutes: 5
@@ -38,7 +57,7 @@ jobs:
             exit 1
           fi
   publish:
-    needs: [test, rest, nightly]
+    needs: [test, rest, archive, nightly]
     runs-on: ubuntu-latest
     timeout-minutes: 45
     permissions:
@@ -77,13 +96,13 @@ jobs:
           docker login "${IMAGE_REPOSITORY%%/*}" --username "$REGISTRY_USER" --password-stdin <<< "$REGISTRY_PASSWORD"
           helm registry login "${chart_host%%/*}" --username "$REGISTRY_USER" --password-stdin <<< "$REGISTRY_PASSWORD"
           npm run release:publish -- --push "$GITHUB_REF_NAME"
-      - name: Attach the tarball for servers
+      - name: Attach the archives for servers
         if: github.event_name == 'push'
         env:
           GH_TOKEN: ${{ github.token }}
           GH_REPO: ${{ github.repository }}
           IS_CANDIDATE: ${{ contains(github.ref_name, '-') }}
-        working-directory: dist/standalone
+        working-directory: dist/server
         run: |
-          sha256sum -- *.tgz > SHA256SUMS
-          gh release create "$GITHUB_REF_NAME" ./*.tgz SHA256SUMS --verify-tag --prerelease="$IS_CANDIDATE" --notes "See CHANGELOG.md."
+          sha256sum -- *.tar.gz > SHA256SUMS
+          gh release create "$GITHUB_REF_NAME" ./*.tar.gz SHA256SUMS --verify-tag --prerelease="$IS_CANDIDATE" --notes "See CHANGELOG.md."

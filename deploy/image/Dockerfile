@@ -1,18 +1,14 @@
-# npm run build && docker build -f deploy/image/Dockerfile -t quorate dist/standalone
+# npm run build && docker build -f deploy/image/Dockerfile -t quorate dist/image
 #
-# BASE needs a shell, Node.js and npm.
-ARG BASE=node:26-bookworm-slim
-
-FROM ${BASE} AS install
-COPY *.tgz /tmp/package/
-# All native packages contain prebuilt binaries.
-RUN npm install --global --prefix /opt/quorate --ignore-scripts --no-audit --no-fund /tmp/package/*.tgz
+# BASE needs a shell and Node.js. The default has the release of scripts/build/node-release.json, as the executable does.
+ARG BASE=node:26.15.1-bookworm-slim
 
 FROM ${BASE}
+ARG TARGETARCH
 LABEL org.opencontainers.image.title="Quorate" org.opencontainers.image.licenses="Apache-2.0"
-COPY --from=install /opt/quorate /opt/quorate
+COPY ${TARGETARCH}/ /opt/quorate/
 # A new named volume gets the owner of the folder that it covers.
-RUN ln -s /opt/quorate/bin/quorate /usr/local/bin/quorate \
+RUN chmod 755 /opt/quorate/dist/command/bin.mjs && ln -s /opt/quorate/dist/command/bin.mjs /usr/local/bin/quorate \
   && mkdir -p /data /backups /secrets && chown 10001:10001 /data /backups /secrets
 USER 10001:10001
 WORKDIR /data

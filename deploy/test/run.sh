@@ -46,10 +46,8 @@ build_base() {
 
 build_image() {
   npm run -s build >/dev/null
-  # The build uses the registry and the authorities of this machine.
-  printf 'update-notifier=false\nregistry=%s\ncafile=/etc/ssl/certs/ca-certificates.crt\n' "$(npm config get registry)" >"$WORK/npmrc"
-  images build --isolation chroot --pull-never --format docker -v "$WORK/npmrc:/root/.npmrc:ro" -v /etc/ssl/certs:/etc/ssl/certs:ro \
-    --build-arg BASE=localhost/base -f deploy/image/Dockerfile -q -t localhost/quorate dist/standalone >/dev/null
+  images build --isolation chroot --pull-never --format docker --build-arg BASE=localhost/base -f deploy/image/Dockerfile -q \
+    -t localhost/quorate dist/image >/dev/null
   images rmi --prune >/dev/null
   save quorate
   build_patch

@@ -1,14 +1,17 @@
-// Builds the packages for publication into dist/: for each one a folder, as `npm publish` needs it, and its tarball.
+// Builds the packages for publication into dist/: for each one a folder, as `npm publish` needs it, and its tarball. On Linux,
+// it also builds the archive for servers.
+//
+//   npm run build -- [--all-architectures]
 //
 // The workspace runs from source: its manifests contain a `@quorate/source` export condition and are private. The published
 // manifests have neither, so no setting of a user's bundler or compiler can select source files that the tarball lacks.
-import { spawnSync } from "node:child_process";
-import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { copyCommand } from "../bundle.mjs";
+import { ARCHITECTURES, type Architecture, buildArchives, HOST } from "./archive.ts";
 import { COPY, countedCode, isCounted } from "./counted.mjs";
-import { writeStandalone } from "./standalone.ts";
+import { npmPack, run } from "./run.ts";
 import { workspacesOf } from "./workspaces.mjs";
 
 const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../..");
@@ -98,13 +101,6 @@ function writeCountedFiles(sources: string, destination: string): void {
     }
 }
 
-/** Builds a single tarball that installs without the other packages, in the folder `standalone` of the destination. */
-export function buildStandalone(packages: readonly BuiltPackage[], destination: string): BuiltPackage {
-  const folder = join(destination, "standalone", "package");
-  writeStandalone(ROOT, new Map(packages.map(({ name, folder }) => [name, folder])), folder);
-  return { name: "quorate, standalone", folder, ...pack(folder, dirname(folder)) };
-}
-
 interface Dependencies {
   readonly dependencies?: object;
   readonly optionalDependencies?: object;
@@ -140,21 +136,8 @@ function withoutSource(exports: Exports): Exports {
   return Object.fromEntries(published.map(([key, value]) => [key, withoutSource(value)]));
 }
 
-/** An element of the output of `npm pack --json`. */
-interface PackReport {
-  readonly filename: string;
-  readonly entryCount: number;
-  readonly size: number;
-  readonly unpackedSize: number;
-}
-
 function pack(folder: string, destination: string): Omit<BuiltPackage, "name" | "folder"> {
-  const args = ["pack", "--json", "--ignore-scripts", "--loglevel=error", "--pack-destination", destination];
-  const npm = process.env["npm_execpath"];
-  const output = npm === undefined ? run("npm", args, folder) : run(process.execPath, [npm, ...args], folder);
-  // An array or an object, depending on the version of npm.
-  const [report] = Object.values(JSON.parse(output) as Record<string, PackReport>);
-  if (report === undefined) throw new Error(`npm pack reported no package in ${folder}`);
+  const report = npmPack(folder, destination);
   return {
     tarball: join(destination, report.filename),
     files: report.entryCount,
@@ -163,23 +146,27 @@ function pack(folder: string, destination: string): Omit<BuiltPackage, "name" | 
   };
 }
 
-function run(program: string, args: readonly string[], cwd = ROOT): string {
-  // On Windows, npm is a script and needs a shell.
-  const shell = program === "npm" && process.platform === "win32";
-  const { status, stdout, stderr } = spawnSync(program, args, { cwd, encoding: "utf8", shell });
-  if (status !== 0) throw new Error(`${program} ${args.join(" ")} failed:\n${stdout}${stderr}`);
-  return stdout;
-}
-
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
+  const [flag, ...others] = process.argv.slice(2);
+  const isForAll = flag === "--all-architectures";
+  if (others.length > 0 || (flag !== undefined && !isForAll)) {
+    console.error("quorate: write npm run build, or npm run build -- --all-architectures");
+    process.exit(2);
+  }
   const destination = join(ROOT, "dist");
   rmSync(destination, { recursive: true, force: true });
   const kilobytes = (bytes: number): string => `${(bytes / 1000).toFixed(1)} kB`.padStart(12);
   console.log(`${"package".padEnd(20)}${"files".padStart(6)}${"packed".padStart(12)}${"unpacked".padStart(12)}`);
   const packages = await buildPackages(destination);
-  const server = buildStandalone(packages, destination);
-  for (const { name, files, packedBytes, unpackedBytes } of [...packages, server])
+  for (const { name, files, packedBytes, unpackedBytes } of packages)
     console.log(`${name.padEnd(20)}${String(files).padStart(6)}${kilobytes(packedBytes)}${kilobytes(unpackedBytes)}`);
   console.log("\nTo install them in another project: npm install PATH/TO/quorate/dist/*.tgz");
-  console.log(`To install the command on a server: npm install -g ${server.tarball}`);
+  if (HOST === undefined)
+    console.log("The archive for servers and the image need a build on Linux, on x86-64 or 64-bit Arm.");
+  else
+    for (const archive of await buildArchives(
+      destination,
+      isForAll ? (Object.keys(ARCHITECTURES) as Architecture[]) : [HOST],
+    ))
+      console.log(`The archive for servers: ${archive} (${Math.round(statSync(archive).size / 1e6)} MB)`);
 }

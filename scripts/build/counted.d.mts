@@ -12,3 +12,4 @@ export function countedCode(path: string): { readonly code: string; readonly map
 export const esbuildPlugin: import("esbuild").Plugin;
 
 export const vitePlugin: import("vitest/config").Plugin;
+export function hashOfCounts(): string;

@@ -1,7 +1,7 @@
 // Checks that this checkout gives the same results as the previous release, at each feature level that both support.
 //
-//   npm run release:compare -- [TARBALL | REVISION] [--seeds N]
-import { mkdtempSync, rmSync } from "node:fs";
+//   npm run release:compare -- [FOLDER | REVISION] [--seeds N]
+import { globSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { LEVEL_MAX, lowestLevel } from "@quorate/core";
@@ -15,18 +15,21 @@ import { logsOf } from "../../packages/node/test/levels/generated-logs.ts";
 import { argumentsOf, outputOf, ROOT, runScript, step } from "./steps.ts";
 import { ReleaseError, releasesOf } from "./versions.ts";
 
-const USAGE = "write npm run release:compare -- [TARBALL | REVISION] [--seeds N]";
+const USAGE = "write npm run release:compare -- [FOLDER | REVISION] [--seeds N]";
 
 /** Installs a release with its own dependencies, which can change results too. Returns the program that applies logs with it. */
 function install(release: string, folder: string): Promise<string> {
   const flags = ["--prefix", folder, "--ignore-scripts", "--no-audit", "--no-fund"];
-  if (/\.(tgz|tar\.gz)$/.test(release)) {
-    step("npm", "install", resolve(release), ...flags);
+  const packages = globSync("quorate-*.tgz", { cwd: release }).map((name) => resolve(release, name));
+  if (packages.length > 0) {
+    step("npm", "install", ...packages, ...flags);
     return programOfPackage(join(folder, "node_modules/quorate"));
   }
   const commit = outputOf("git", "rev-parse", "--verify", `${release}^{commit}`);
   if (commit === undefined)
-    throw new ReleaseError(`${release} is no Git revision; run git fetch --tags, or name the tarball for servers`);
+    throw new ReleaseError(
+      `${release} is no Git revision; run git fetch --tags, or name a folder with the npm packages of a release`,
+    );
   const archive = join(folder, "sources.tar");
   step("git", "archive", "--output", archive, commit);
   step("tar", "-xf", archive, "-C", folder);

@@ -8,7 +8,7 @@ import { folderOf } from "../../packages/node/test/levels/kept.ts";
 import { argumentsOf, outputOf, ROOT, runScript, step } from "./steps.ts";
 import { filesOfRelease, ReleaseError } from "./versions.ts";
 
-const USAGE = "write npm run release -- VERSION [--dry-run] [--previous TARBALL|REVISION]";
+const USAGE = "write npm run release -- VERSION [--dry-run] [--previous FOLDER|REVISION]";
 
 function write(files: Iterable<readonly [path: string, text: string]>): void {
   for (const [path, text] of files) writeFileSync(join(ROOT, path), text);
@@ -33,13 +33,13 @@ runScript(() => {
     step("npm", "run", "check");
     // Without --push, this builds the packages, the chart and the image, and uploads nothing.
     step("npm", "run", "release:publish");
-    step("npm", "run", "test:all", "--", "levels/kept", "scripts/pack");
+    step("npm", "run", "test:all", "--", "levels/kept", "scripts/pack", "scripts/archive");
     isKept = values["dry-run"] !== true;
   } finally {
     if (!isKept) write(before);
   }
   console.log(
-    `\nVersion ${version} with feature level ${LEVEL_MAX} has passed. Its packages and its chart are in dist.`,
+    `\nVersion ${version} with feature level ${LEVEL_MAX} has passed. Its packages, its archives and its chart are in dist.`,
   );
   const next = [
     `git commit -am "release: ${version}" && git push origin HEAD`,

@@ -1,4 +1,4 @@
-// Builds the packages, the image and the chart. With --push, it then publishes them; it can be repeated after a failure.
+// Builds the packages, the archives, the image and the chart. With --push, it then publishes them; it can be repeated after a failure.
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { LEVEL_MAX } from "@quorate/core";
@@ -58,11 +58,11 @@ runScript(() => {
       ({ manifest }) => !isPush || !outputOf("npm", "view", `${manifest.name}@${version}`, "version", ...registry),
     );
 
-  step("npm", "run", "build");
+  step("npm", "run", "build", "--", "--all-architectures");
   // Without --force, npm refuses even the dry run of a published version, so a release that failed halfway could not be repeated.
   for (const { folder } of missing) step(...publish(folder), "--dry-run", "--force");
   buildChart(image);
-  const imageFiles = ["--file", "deploy/image/Dockerfile", "--tag", image, ...base, "dist/standalone"];
+  const imageFiles = ["--file", "deploy/image/Dockerfile", "--tag", image, ...base, "dist/image"];
   const buildAll = ["docker", "buildx", "build", "--platform", PLATFORMS, "--provenance=mode=max"] as const;
   // Other platforms need an emulator, which the workflow installs. It builds them before the first upload, so a failure uploads nothing.
   if (isPush || process.env["GITHUB_ACTIONS"]) step(...buildAll, ...imageFiles);

@@ -94,6 +94,7 @@ export const REST = [
   "packages/node/test/levels/compare-builds.",
   "packages/node/test/members/verbs.",
   "packages/sim/src/cli/main.",
+  "scripts/archive.",
 ];
 
 /** The folders whose tests check all commands or all rules, of which the size `small` takes only a sample. */

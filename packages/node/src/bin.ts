@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 // The `quorate` command: connects `cli/` to the process.
+import { isSea } from "node:sea";
 import { fileURLToPath } from "node:url";
 import { EXIT } from "./cli/base/exit-code.ts";
 import type { HostEvent } from "./cli/base/io.ts";
@@ -30,8 +31,10 @@ process.exitCode = await runCommand(process.argv.slice(2), {
   stderr: (text) => void process.stderr.write(text),
   env: process.env,
   host: {
-    // Without the flag, V8 would discard the optimized code of an idle replica.
-    self: [process.execPath, "--no-memory-reducer", ...process.execArgv, fileURLToPath(import.meta.url)],
+    // Without the flag, V8 would discard the optimized code of an idle replica. The executable has its flags built in.
+    self: isSea()
+      ? [process.execPath]
+      : [process.execPath, "--no-memory-reducer", ...process.execArgv, fileURLToPath(import.meta.url)],
     interactive: process.stdin.isTTY === true,
     isOwnProcess: true,
     on(event, listener) {

@@ -3,6 +3,7 @@
 // The thread runs the same function as the main thread, and a result counts only for its exact input. If a result is missing or
 // late, the main thread recovers the key. So no reply and no state depends on the thread.
 import { availableParallelism } from "node:os";
+import { isSea } from "node:sea";
 import { MessageChannel, type MessagePort, receiveMessageOnPort, Worker } from "node:worker_threads";
 import { decodeTransaction, type RecoverKey, senderOf, unlessRefused } from "@quorate/evm";
 import { type ByteString, byteString, bytesOf, word } from "@quorate/machine";
@@ -42,9 +43,19 @@ const SEND = "eth.send";
  * The source code of the worker thread. It is a string instead of a separate file, so that it is included however the program is
  * bundled.
  */
-const THREAD = `
+export const THREAD: string = `
 const { path, port } = require("node:worker_threads").workerData;
-const { ecdsaRecover } = require(path);
+const sea = require("node:sea");
+// Only the main thread sees the files of the executable for servers, so this thread mounts the ones that it needs.
+function mountAddon() {
+  const files = require("node:vfs").create();
+  for (const key of sea.getAssetKeys().filter((each) => /^node_modules.(secp256k1|node-gyp-build)./.test(each))) {
+    files.mkdirSync(require("node:path").dirname("/" + key), { recursive: true });
+    files.writeFileSync("/" + key, Buffer.from(sea.getRawAsset(key)));
+  }
+  return files.mount() + path.slice(path.indexOf("/node_modules/"));
+}
+const { ecdsaRecover } = require(sea.isSea() ? mountAddon() : path);
 function keyOf(input) {
   const bytes = Buffer.from(input, "latin1");
   try {
@@ -55,6 +66,11 @@ function keyOf(input) {
 }
 port.on("message", (inputs) => port.postMessage(inputs.map((input) => [input, keyOf(input)])));
 `;
+
+export const THREAD_FLAGS_IN_EXECUTABLE: readonly string[] = [
+  "--experimental-vfs",
+  "--disable-warning=ExperimentalWarning",
+];
 
 const inputOf = (...[hash, signature, parity]: Parameters<RecoverKey>): ByteString =>
   byteString(hash) + byteString(signature) + String.fromCharCode(parity);
@@ -133,8 +149,9 @@ export class EarlyRecovery {
  */
 function startThread(): MessagePort {
   const { port1, port2: port } = new MessageChannel();
+  const execArgv = isSea() ? [...THREAD_FLAGS_IN_EXECUTABLE] : [];
   unlessRefused(() =>
-    new Worker(THREAD, { eval: true, execArgv: [], workerData: { path: bindingsPath(), port }, transferList: [port] })
+    new Worker(THREAD, { eval: true, execArgv, workerData: { path: bindingsPath(), port }, transferList: [port] })
       .on("error", () => undefined)
       .unref(),
   );

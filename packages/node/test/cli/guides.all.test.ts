@@ -25,7 +25,19 @@ function blocks<Name extends string>(path: string, ...names: readonly Name[]): R
 }
 
 const serverBlocks = () =>
-  blocks("docs/server.md", "build", "install", "create", "enable", "connect", "join", "restore", "init", "start");
+  blocks(
+    "docs/server.md",
+    "build",
+    "install",
+    "create",
+    "enable",
+    "connect",
+    "proxy",
+    "join",
+    "restore",
+    "init",
+    "start",
+  );
 
 const startThree = (shell: Shell, parent: string, line = START) =>
   Promise.all([..."abc"].map((name, at) => shell.serve(line, { machine: at + 1, folder: `${parent}/${name}` })));

@@ -1,4 +1,4 @@
-// For `node --import`: resolves `dbN.example.com` to the loopback address 127.0.1.N.
+// For `node --import` or `--require`: resolves `dbN.example.com` to the loopback address 127.0.1.N.
 import dns from "node:dns";
 
 const { lookup } = dns;

@@ -1,8 +1,10 @@
 // Runs the lines of a page in a real shell that has `quorate` on its path. The machines of the page, 10.0.0.1 to 10.0.0.5,
 // become free ports on loopback.
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, writeFileSync } from "node:fs";
+import { readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { join, resolve } from "node:path";
+import { fileURLToPath } from "node:url";
 import { atEnd, endProcess, freeOffset, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import { expect } from "vitest";
@@ -17,6 +19,8 @@ const ADDRESS = /(?:10\.0\.0\.(\d)|0\.0\.0\.0|127\.0\.0\.1)(:| -p )([789]00)1\b/
  * because `etcdctl get` 3.4 ignores the variable `ETCDCTL_COMMAND_TIMEOUT`.
  */
 const PATIENT_ETCDCTL = `#!/bin/sh\nPATH=\${PATH#*:}\nexec etcdctl --dial-timeout 120s --command-timeout 120s "$@"\n`;
+
+const TOOLS = ["cat", "cp", "gzip", "install", "mkdir", "rm", "sh", "tar"];
 
 interface Place {
   /**
@@ -34,7 +38,7 @@ interface Place {
 export const readPage = (path: string): string => readFileSync(new URL(`../../../../${path}`, import.meta.url), "utf8");
 
 interface ShellOptions {
-  /** The path of an installed `quorate`. Default: the command of the workspace. */
+  /** The path of the executable for servers. With it, the shell has only `TOOLS` on its path, and so no Node.js. */
   readonly program?: string;
   /**
    * Whether the example hosts of the documentation get the names `db1.example.com` and so on. Their addresses are then in no
@@ -47,8 +51,10 @@ export async function openShell({ hasHostNames = false, program }: ShellOptions 
   const directory = temporaryDirectory("page");
   const bin = temporaryDirectory("bin");
   const offset = await freeOffset(MACHINES);
-  const [node, entry] = program === undefined ? await quorateCommand() : [process.execPath, program];
-  writeFileSync(join(bin, "quorate"), `#!/bin/sh\nexec "${node}" "${entry}" "$@"\n`, { mode: 0o755 });
+  const command = program === undefined ? await quorateCommand() : [program];
+  writeFileSync(join(bin, "quorate"), `#!/bin/sh\nexec "${command.join('" "')}" "$@"\n`, { mode: 0o755 });
+  for (const tool of program === undefined ? [] : TOOLS)
+    symlinkSync(execFileSync("sh", ["-c", `command -v ${tool}`], { encoding: "utf8" }).trim(), join(bin, tool));
   writeFileSync(join(bin, "etcdctl"), PATIENT_ETCDCTL, { mode: 0o755 });
   /**
    * Returns the loopback port that stands in for a server on one of the documentation's example hosts. `base` is 7000 for Redis,
@@ -74,13 +80,14 @@ export async function openShell({ hasHostNames = false, program }: ShellOptions 
       stdio: ["ignore", "pipe", "pipe"],
       env: {
         ...Object.fromEntries(Object.entries(process.env).filter(([name]) => !/^(QUORATE_|INIT_CWD)/.test(name))),
-        PATH: `${bin}:${process.env["PATH"]}`,
+        PATH: program === undefined ? `${bin}:${process.env["PATH"]}` : bin,
         // These variables replace the default ports.
         QUORATE_REDIS_LISTEN: `${listen}:${port(7000, machine)}`,
         QUORATE_HTTP_LISTEN: `${listen}:${port(8000, machine)}`,
         QUORATE_PEERS_LISTEN: `${listen}:${port(9000, machine)}`,
         QUORATE_URL: `http://127.0.0.1:${port(8000, machine)}`,
-        ...(hasHostNames && { NODE_OPTIONS: `--import=${HOST_NAMES}` }),
+        // The executable ignores `--import`.
+        ...(hasHostNames && { NODE_OPTIONS: `--require="${fileURLToPath(HOST_NAMES)}"` }),
         ...env,
       },
     });

@@ -1,4 +1,4 @@
-// BullMQ and Redlock with the options of ioredis in `options.mjs` of the working directory. Each line of the input becomes a job,
+// BullMQ and Redlock with the options of ioredis in the module that the argument names. Each line of the input becomes a job,
 // which counts its word under a lock. The program prints the word and the number of different words so far.
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
@@ -6,7 +6,7 @@ import { Queue, Worker } from "bullmq";
 import { Redis } from "ioredis";
 import Redlock from "redlock";
 
-const { options } = await import(pathToFileURL("options.mjs"));
+const { options } = await import(pathToFileURL(process.argv[2]));
 const report = (error) => console.error(error.message);
 const connect = () => new Redis(options).on("error", report);
 const redis = connect();
