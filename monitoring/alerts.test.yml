@@ -308,3 +308,60 @@ tests:
         expr: *firing
         exp_samples:
           - { labels: '{alertname="QuorateUpgradeOpen"}', value: 1 }
+  - name: a proxy loses its replicas one by one, and then ends
+    interval: 1m
+    input_series:
+      - { series: 'up{job="proxy-quorate", instance="p"}', values: "1x29 0x5" }
+      - { series: 'quorate_proxy_replica_ready{job="proxy-quorate", instance="p", replica="a"}', values: "1x2 0x26 stale" }
+      - { series: 'quorate_proxy_replica_ready{job="proxy-quorate", instance="p", replica="b"}', values: "1x4 0x24 stale" }
+      - { series: 'quorate_proxy_replica_ready{job="proxy-quorate", instance="p", replica="c"}', values: "1x19 0x9 stale" }
+      - { series: 'quorate_proxy_given_up_total{job="proxy-quorate", instance="p"}', values: "0x20 5x8 stale" }
+      - { series: 'quorate_proxy_closed_subscribers_total{job="proxy-quorate", instance="p"}', values: "0x29 stale" }
+    promql_expr_test:
+      - { eval_time: 10m, expr: &proxy 'count by (alertname) (ALERTS{alertstate="firing", job="proxy-quorate"})', exp_samples: [] }
+      - eval_time: 17m
+        expr: *proxy
+        exp_samples:
+          - { labels: '{alertname="QuorateProxyHasOneReplica"}', value: 1 }
+      - eval_time: 23m
+        expr: *proxy
+        exp_samples:
+          - { labels: '{alertname="QuorateProxyHasNoReplica"}', value: 1 }
+          - { labels: '{alertname="QuorateProxyFailsClients"}', value: 1 }
+      - eval_time: 33m
+        expr: *proxy
+        exp_samples:
+          - { labels: '{alertname="QuorateProxyDown"}', value: 1 }
+  - name: a proxy has too many clients, and failed handshakes alone raise no alert
+    interval: 1m
+    input_series:
+      - { series: 'quorate_proxy_clients{job="proxy-quorate", instance="p"}', values: "100x4 9500x15" }
+      - { series: 'quorate_proxy_clients_max{job="proxy-quorate", instance="p"}', values: "10000x20" }
+      - { series: 'quorate_proxy_disconnects_total{job="proxy-quorate", instance="p", reason="handshake"}', values: "0+5x20" }
+      - { series: 'quorate_proxy_disconnects_total{job="proxy-quorate", instance="p", reason="too-many"}', values: "0x12 3x7" }
+    promql_expr_test:
+      - { eval_time: 8m, expr: *proxy, exp_samples: [] }
+      - eval_time: 11m
+        expr: *proxy
+        exp_samples:
+          - { labels: '{alertname="QuorateProxyClientLimitNear"}', value: 1 }
+      - eval_time: 15m
+        expr: *proxy
+        exp_samples:
+          - { labels: '{alertname="QuorateProxyClientLimitNear"}', value: 1 }
+          - { labels: '{alertname="QuorateProxyOverloaded"}', value: 1 }
+  - name: the certificate of a proxy expires
+    interval: 1m
+    input_series:
+      - { series: 'quorate_proxy_certificate_expiry_time_seconds{job="proxy-quorate", instance="p"}', values: "2678400 2505600 518400" }
+    promql_expr_test:
+      - { eval_time: 0m, expr: *proxy, exp_samples: [] }
+      - eval_time: 1m
+        expr: *proxy
+        exp_samples:
+          - { labels: '{alertname="QuorateProxyCertificateExpiresSoon"}', value: 1 }
+      - eval_time: 2m
+        expr: *proxy
+        exp_samples:
+          - { labels: '{alertname="QuorateProxyCertificateExpiresSoon"}', value: 1 }
+          - { labels: '{alertname="QuorateProxyCertificateExpires"}', value: 1 }

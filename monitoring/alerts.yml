@@ -1,5 +1,6 @@
 # Alert rules for Prometheus. Scrape the replicas of each cluster as one job whose name begins with `quorate`. No other job may have
-# such a name. The annotation `repair` is a page of Quorate's documentation.
+# such a name. Scrape the proxies of the job NAME as the job `proxy-NAME`.
+# The annotation `repair` is a page of Quorate's documentation.
 groups:
   - name: quorate
     rules:
@@ -281,6 +282,66 @@ groups:
           summary: The certificate of the {{ $labels.server }} server of {{ $labels.instance }} expires within a week, or has expired
           description: Clients cannot connect after it has expired. Replace its files.
           repair: docs/tls.md#renew-a-certificate
+      - alert: QuorateProxyDown
+        expr: up{job=~"proxy-quorate.*"} == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The proxy {{ $labels.instance }} does not answer
+          description: Start it again. Its clients have no other way to the cluster.
+          repair: docs/reference/proxy.md#alerts
+      - alert: QuorateProxyHasNoReplica
+        expr: max without (replica) (quorate_proxy_replica_ready) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: The proxy {{ $labels.instance }} has no ready replica
+          description: Read its log, which has the reason for each replica.
+          repair: docs/reference/proxy.md#alerts
+      - alert: QuorateProxyHasOneReplica
+        expr: sum without (replica) (quorate_proxy_replica_ready) == 1 and count without (replica) (quorate_proxy_replica_ready) > 1
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: The proxy {{ $labels.instance }} can use only one replica
+          description: Read its log, which has the reason for each replica.
+          repair: docs/reference/proxy.md#alerts
+      - alert: QuorateProxyFailsClients
+        expr: increase(quorate_proxy_given_up_total[10m]) + increase(quorate_proxy_closed_subscribers_total[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The proxy {{ $labels.instance }} could not hide a failure from its clients
+          description: It has given up commands, or closed subscribers. Check what the applications did with those errors.
+          repair: docs/reference/proxy.md#errors
+      - alert: QuorateProxyOverloaded
+        expr: increase(quorate_proxy_disconnects_total{reason=~"memory|heap|tls|strangers|too-many"}[10m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: The proxy {{ $labels.instance }} closes clients at the limit {{ $labels.reason }}
+          description: Find the clients in its log, or start more proxies.
+          repair: docs/reference/proxy.md#limits-and-costs
+      - alert: QuorateProxyClientLimitNear
+        expr: quorate_proxy_clients > 0.9 * quorate_proxy_clients_max
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: The proxy {{ $labels.instance }} has {{ $value }} clients, which is near its limit
+          description: Look for an application that does not close its connections, or start more proxies.
+          repair: docs/reference/proxy.md#limits-and-costs
+      - alert: QuorateProxyCertificateExpiresSoon
+        expr: quorate_proxy_certificate_expiry_time_seconds - time() < 30 * 86400
+        labels: { severity: warning }
+        annotations:
+          summary: The certificate of the proxy {{ $labels.instance }} expires in {{ $value | humanizeDuration }}
+          description: Replace its files. The proxy needs no restart.
+          repair: docs/reference/proxy.md#security
+      - alert: QuorateProxyCertificateExpires
+        expr: quorate_proxy_certificate_expiry_time_seconds - time() < 7 * 86400
+        labels: { severity: critical }
+        annotations:
+          summary: The certificate of the proxy {{ $labels.instance }} expires within a week, or has expired
+          description: Clients cannot connect after it has expired. Replace its files.
+          repair: docs/reference/proxy.md#security
       - alert: QuorateMemoryLimitNear
         # A cache that evicts keys stays near its limit.
         expr: >-

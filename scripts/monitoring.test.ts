@@ -1,4 +1,4 @@
-// The alert rules and the dashboard in monitoring/ fit the metrics of a replica.
+// The alert rules and the dashboard in monitoring/ fit the metrics of a replica and of the proxy.
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
@@ -9,8 +9,8 @@ import { parse, stringify } from "yaml";
 
 const folder = join(dirname(fileURLToPath(import.meta.url)), "../monitoring");
 const read = (path: string): string => readFileSync(join(folder, path), "utf8");
-/** The text of the reference page that lists all metrics. Another test compares that page with the code. */
-const reference = read("../docs/reference/metrics.md");
+/** The reference pages that list all metrics. Other tests compare those pages with the code. */
+const reference = read("../docs/reference/metrics.md") + read("../docs/reference/proxy.md");
 
 const CASES = ["alerts.test.yml", "slow-alerts.test.yml"];
 
@@ -73,7 +73,7 @@ describe("monitoring", () => {
   });
 
   it("shows one cluster in the dashboard", () => {
-    for (const query of queries) expect(query).not.toMatch(/quorate_\w+\b(?!\{job="\$job")/);
+    for (const query of queries) expect(query).not.toMatch(/quorate_\w+\b(?!\{job="(proxy-)?\$job")/);
   });
 
   it("has a dashboard without overlapping panels", () => {

@@ -1,6 +1,20 @@
 // The command of docs/proxy.md, in front of real replicas that fail.
-import { readFileSync } from "node:fs";
-import { atEnd, endProcess, freePorts, pause, RespClient, scaled, startProcess, waitUntil } from "@quorate/test-kit";
+import { once } from "node:events";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { connect } from "node:tls";
+import { issueCertificate, makeAuthority } from "@quorate/replica/open";
+import {
+  atEnd,
+  endProcess,
+  freePorts,
+  pause,
+  RespClient,
+  scaled,
+  startProcess,
+  temporaryDirectory,
+  waitUntil,
+} from "@quorate/test-kit";
 import { quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { startProxy } from "@quorate/test-kit/proxy";
 import { expect, it } from "vitest";
@@ -8,6 +22,7 @@ import { EXIT } from "../../src/cli/base/exit-code.ts";
 import { run } from "./run.ts";
 
 const page = readFileSync(new URL("../../../../docs/proxy.md", import.meta.url), "utf8");
+const reference = readFileSync(new URL("../../../../docs/reference/proxy.md", import.meta.url), "utf8");
 const WAIT_MS = 120_000;
 
 it("clients of the proxy notice no freeze, stop or kill of their replica", async () => {
@@ -70,7 +85,63 @@ it("clients of the proxy notice no freeze, stop or kill of their replica", async
   expect(failure).toBeUndefined();
   const metrics = await get("/metrics");
   expect(metrics).toMatch(/^quorate_proxy_switches_total\S* [1-9]/m);
-  expect(new Set(metrics.match(/quorate_proxy_\w+/g))).toEqual(new Set(page.match(/quorate_proxy_\w+/g)));
+  await endProcess(proxy);
+  expect(proxy.exitCode).toBe(EXIT.ok);
+});
+
+it("the proxy of the guide serves TLS and cluster mode, and reloads only a valid certificate", async () => {
+  const cluster = await startProcessCluster({ replicas: 1 });
+  const folder = temporaryDirectory("proxy");
+  const authority = makeAuthority("test", 1);
+  const replace = (host: string): void => {
+    const { cert, key } = issueCertificate(authority, { kind: "server", hosts: [host] }, 1);
+    writeFileSync(join(folder, "tls.crt"), cert);
+    writeFileSync(join(folder, "tls.key"), key);
+  };
+  replace("first");
+  const [port, metricsPort] = await freePorts(2);
+  const flags = [...page.matchAll(/--(?:tls-\w+|advertise) [\w.:]+|--cluster-mode/g)].flatMap(([text]) =>
+    text.split(" "),
+  );
+  const addresses = ["--listen", `127.0.0.1:${port}`, "--metrics", `127.0.0.1:${metricsPort}`];
+  const command = [
+    ...(await quorateCommand()),
+    "proxy",
+    ...addresses,
+    ...flags,
+    `redis://127.0.0.1:${cluster.redisPort(0)}`,
+  ];
+  const proxy = startProcess(command, { cwd: folder, stdio: ["ignore", "pipe", "pipe"] });
+  let log = "";
+  proxy.stderr!.on("data", (text) => (log += text));
+  expect(String(await once(proxy.stdout!, "data"))).toContain("rediss://");
+  const open = (servername: string) => {
+    const socket = connect({ host: "127.0.0.1", port: port!, servername, ca: authority.cert });
+    atEnd(() => socket.destroy());
+    return async (): Promise<string> => {
+      socket.write("CLUSTER NODES\r\n");
+      return String(await once(socket, "data"));
+    };
+  };
+  const early = open("first");
+  expect(await early()).toContain(" proxy.example.com:6380@");
+
+  replace("second");
+  await waitUntil(
+    () => log.includes("certificate reloaded"),
+    () => log,
+    WAIT_MS,
+  );
+  writeFileSync(join(folder, "tls.key"), "broken");
+  await waitUntil(
+    () => log.includes("keeps its certificate"),
+    () => log,
+    WAIT_MS,
+  );
+  expect([await open("second")(), await early()]).toEqual(Array(2).fill(expect.stringContaining("myself")));
+
+  const metrics = await (await fetch(`http://127.0.0.1:${metricsPort}/metrics`)).text();
+  expect(new Set(metrics.match(/quorate_proxy_\w+/g))).toEqual(new Set(reference.match(/quorate_proxy_\w+/g)));
   await endProcess(proxy);
   expect(proxy.exitCode).toBe(EXIT.ok);
 });
@@ -115,6 +186,9 @@ it.each([
   ["redis://ann:secret@a:1", "give them to the clients"],
   ["redis://a:1/2", "is not the URL of a replica"],
   ["redis://a:1 rediss://b:1", "for all replicas or for none"],
+  ["--tls-key tls.key redis://a:1", "give both options or neither"],
+  ["--tls-certificate missing.crt --tls-key missing.key redis://a:1", "cannot read missing.crt"],
+  ["--advertise a:1 redis://a:1", "give both options or neither"],
 ])("quorate proxy refuses %s", async (urls, advice) => {
   const { code, stderr } = await run("proxy", ...urls.split(" "));
   expect([code, stderr.includes(advice), stderr.includes("secret")]).toEqual([EXIT.usage, true, false]);

@@ -34,7 +34,7 @@ export interface Replay {
   readonly position: CommitIndex;
 }
 
-/** Why a subscriber cannot continue at this replica. docs/proxy.md explains the reasons. */
+/** Why a subscriber cannot continue at this replica. docs/reference/proxy.md explains the reasons. */
 export type GapReason = Shortfall | "behind" | "user-changed";
 
 type ReplaySteps = Generator<undefined, GapReason | undefined>;

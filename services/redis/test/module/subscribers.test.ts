@@ -149,6 +149,17 @@ it("a slow switch keeps the holds of a failed replica for at most a minute", () 
   expect(integer(driver, "PUBLISH", "a", "m")).toBe(62);
 });
 
+it("a slow switch does not keep a replica that restarts often from opening a share", () => {
+  const { driver, switchSubscriber } = afterFailure();
+  const restart = (series: string): string => report(driver, series, 1, 0, "channel", series, 1);
+  expect([restart("b"), restart("c")]).toEqual(["simple", "simple"]);
+  for (let at = 0; at < 6; at++) {
+    switchSubscriber(at);
+    passSeconds(driver, 1);
+  }
+  expect(restart("d")).toBe("simple");
+});
+
 it("a share refuses a late report, a report after a missing one, and any report after its end", () => {
   const driver = new Driver();
   const kinds = [report(driver, "x", 2, 1), report(driver, "x", 2, 0, "channel", "a", 1)];

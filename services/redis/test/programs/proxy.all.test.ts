@@ -3,13 +3,23 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { pause, RespClient, startProcess, temporaryDirectory, WITH_LARGE_PROGRAMS, waitUntil } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
-import { startProxy } from "@quorate/test-kit/proxy";
+import { type ProxyProcess, startProxy } from "@quorate/test-kit/proxy";
 import { beforeAll, describe, expect, it } from "vitest";
 import { CLIENTS } from "./failover.ts";
 import { begin } from "./tools.ts";
 
 const TEST_MS = 1_200_000;
 const WAIT_MS = 120_000;
+
+/** The command line of each client, without its arguments. */
+type Commands = Readonly<Record<string, readonly string[]>>;
+
+interface Setup {
+  readonly cluster: ProcessCluster;
+  readonly replicas: readonly number[];
+  readonly proxy: ProxyProcess;
+  readonly faults: Readonly<Record<string, Fault>>;
+}
 
 /** Causes a fault, and returns the function that ends it. */
 type Fault = (cluster: ProcessCluster, index: number) => Promise<() => unknown> | (() => unknown);
@@ -58,60 +68,105 @@ function startCounter(name: string, command: readonly string[], problems: string
   return counter;
 }
 
+/** Runs the programs while each of the replicas has each of the faults. */
+async function expectNoProblem(
+  title: string,
+  commands: Commands,
+  url: string,
+  { cluster, faults, proxy, replicas }: Setup,
+): Promise<void> {
+  const problems: string[] = [];
+  const counters = Object.entries(commands).map(([name, words]) => startCounter(name, [...words, name, url], problems));
+  const progress = async (): Promise<void> => {
+    const before = counters.map(({ count }) => count);
+    const isDone = () =>
+      problems.length > 0 || counters.every(({ count, received }, at) => Math.min(count, received) > before[at]! + 50);
+    await waitUntil(isDone, "progress", WAIT_MS);
+    expect(problems).toEqual([]);
+  };
+  await progress();
+  for (const [name, cause] of Object.entries(faults)) {
+    const [switches = 0] = await proxy.metric("switches_total");
+    for (const counter of counters) counter.pauseMs = 0;
+    for (const index of replicas) {
+      const end = await cause(cluster, index);
+      await progress();
+      await end();
+      await proxy.ready();
+      await progress();
+    }
+    const pauseMs = Math.round(Math.max(...counters.map((counter) => counter.pauseMs)));
+    console.log(`${title}, ${name}: the longest pause was ${pauseMs} ms`);
+    expect((await proxy.metric("switches_total"))[0]).toBeGreaterThanOrEqual(switches + 2 * counters.length);
+  }
+  expect(await proxy.metric("closed_subscribers_total")).toEqual([0]);
+}
+
 describe.runIf(WITH_LARGE_PROGRAMS)("behind the proxy", { timeout: TEST_MS }, () => {
-  let commands: Readonly<Record<string, readonly string[]>>;
+  let directory: string;
   beforeAll(async () => {
-    const directory = temporaryDirectory("clients");
+    directory = temporaryDirectory("clients");
     for (const [program, ...args] of [
       ["python3", "-m", "pip", "install", "--target", directory, "-c", "requirements.txt", "redis"],
-      ["go", "build", "-o", directory, "./counter"],
+      ["go", "build", "-o", directory, "./counter", "./sharded"],
       ["mvn", "--batch-mode", "dependency:copy-dependencies", `-DoutputDirectory=${directory}`],
     ])
       await begin(program!, args, "", { cwd: CLIENTS }).ended;
-    const node = [process.execPath, "counter.mjs"];
-    const java = ["java", "-cp", join(directory, "*"), "Counter.java"];
-    commands = {
+  }, TEST_MS);
+
+  function commandsOf(program: "counter" | "sharded", javaFlags: readonly string[] = []): Commands {
+    const node = [process.execPath, `${program}.mjs`];
+    const java = [
+      "java",
+      ...javaFlags,
+      "-cp",
+      join(directory, "*"),
+      program === "counter" ? "Counter.java" : "Sharded.java",
+    ];
+    return {
       ioredis: node,
       "node-redis": node,
-      "redis-py": ["env", `PYTHONPATH=${directory}`, "python3", "counter.py"],
-      "go-redis": [join(directory, "counter")],
+      "redis-py": ["env", `PYTHONPATH=${directory}`, "python3", `${program}.py`],
+      "go-redis": [join(directory, program)],
       Jedis: java,
       Lettuce: java,
     };
-  }, TEST_MS);
+  }
 
   it.each(Object.entries(CLUSTERS))("six clients see no error, duplicate or loss with %s", async (title, start) => {
     const { cluster, replicas = cluster.serving } = await start();
     const proxy = await startProxy(cluster, { replicas });
     const url = `redis://${cluster.secrets === undefined ? "" : `:${cluster.secrets.token}@`}127.0.0.1:${proxy.port}`;
-    const problems: string[] = [];
-    const counters = Object.entries(commands).map(([name, words]) =>
-      startCounter(name, [...words, name, url], problems),
+    await expectNoProblem(title, commandsOf("counter"), url, { cluster, faults: FAULTS, proxy, replicas });
+  });
+
+  // These programs have long time-outs, because ioredis would give a busy machine only a second to name the slots.
+  it("six clients in cluster mode and with TLS see no error, duplicate or loss while each replica is killed", async () => {
+    const cluster = await startProcessCluster({ secure: true });
+    const { ca, token } = cluster.secrets!;
+    const administrator = await RespClient.connect((await startProxy(cluster)).port);
+    // The rules of docs/server.md.
+    administrator.send(["AUTH", token], "USER.SET web PASSWORD secret +@all -@dangerous +info +role".split(" "));
+    expect(await administrator.replies(2)).toEqual(["OK", "OK"]);
+    const files = cluster.directoryOf(0);
+    const flags = ["--cluster-mode", "--tls-certificate", join(files, "tls.crt"), "--tls-key", join(files, "tls.key")];
+    const proxy = await startProxy(cluster, { flags });
+    const store = join(temporaryDirectory("trust"), "store");
+    await begin("keytool", ["-importcert", "-noprompt", "-file", ca, "-keystore", store, "-storepass", "public"], "")
+      .ended;
+    const javaFlags = [`-Djavax.net.ssl.trustStore=${store}`, "-Djavax.net.ssl.trustStorePassword=public"];
+    const trust = ["env", `NODE_EXTRA_CA_CERTS=${ca}`, `SSL_CERT_FILE=${ca}`];
+    const commands = Object.entries(commandsOf("sharded", javaFlags)).map(([name, words]) => [
+      name,
+      [...trust, ...words],
+    ]);
+    const setup = { cluster, faults: { kill: FAULTS["kill"]! }, proxy, replicas: cluster.serving };
+    await expectNoProblem(
+      "cluster mode",
+      Object.fromEntries(commands),
+      `rediss://web:secret@127.0.0.1:${proxy.port}`,
+      setup,
     );
-    const progress = async (): Promise<void> => {
-      const before = counters.map(({ count }) => count);
-      const isDone = () =>
-        problems.length > 0 ||
-        counters.every(({ count, received }, at) => Math.min(count, received) > before[at]! + 50);
-      await waitUntil(isDone, "progress", WAIT_MS);
-      expect(problems).toEqual([]);
-    };
-    await progress();
-    for (const [name, cause] of Object.entries(FAULTS)) {
-      const [switches = 0] = await proxy.metric("switches_total");
-      for (const counter of counters) counter.pauseMs = 0;
-      for (const index of replicas) {
-        const end = await cause(cluster, index);
-        await progress();
-        await end();
-        await proxy.ready();
-        await progress();
-      }
-      const pauseMs = Math.round(Math.max(...counters.map((counter) => counter.pauseMs)));
-      console.log(`${title}, ${name}: the longest pause was ${pauseMs} ms`);
-      expect((await proxy.metric("switches_total"))[0]).toBeGreaterThanOrEqual(switches + 2 * counters.length);
-    }
-    expect(await proxy.metric("closed_subscribers_total")).toEqual([0]);
   });
 
   it("Sidekiq runs each of 10,000 jobs once in 20 faults", async () => {

@@ -7,7 +7,7 @@ import { atEnd, RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { vi } from "vitest";
 import type { ProxyLimits } from "../../src/proxy/limits.ts";
-import { RedisProxy } from "../../src/proxy/proxy.ts";
+import { type ProxyOptions, RedisProxy } from "../../src/proxy/proxy.ts";
 import type { Replica } from "../../src/proxy/replica.ts";
 import { openTestServer, type TestServer, type TestServerOptions } from "../server/open-server.ts";
 
@@ -22,6 +22,8 @@ export class Wire {
   holds: "requests" | "replies" | undefined;
   /** All that the proxy has sent. */
   sent = "";
+  /** The beginning of what the replica has sent. */
+  received = "";
   readonly #near: Socket;
   readonly #far: Socket;
   #late = "";
@@ -37,6 +39,7 @@ export class Wire {
       this.#late += this.#pass("requests", text, far);
     });
     const delayed = (action: () => unknown): unknown => (delayMs === 0 ? action() : setTimeout(action, delayMs));
+    far.on("data", (text: string) => this.received.length < 10_000 && (this.received += text));
     far.on("data", (text: string) => delayed(() => this.#pass("replies", text, near)));
     near.on("close", () => this.#isBroken || this.holds !== undefined || far.destroy());
     far.on("close", () => delayed(() => near.end()));
@@ -100,7 +103,7 @@ async function openRelay(target: number, onLink: (wire: Wire) => void, delayMs =
   return relay;
 }
 
-interface TestProxyOptions {
+interface TestProxyOptions extends Pick<ProxyOptions, "certificate" | "clusterMode"> {
   readonly relays?: number;
   /** The time for which each relay delays the replies. */
   readonly delaysMs?: readonly number[];
@@ -114,6 +117,7 @@ interface TestProxyOptions {
 
 export interface TestProxy extends Pick<TestServer, "replica" | "server" | "connect" | "refusals"> {
   readonly proxy: RedisProxy;
+  readonly port: number;
   readonly relays: readonly Relay[];
   /** All links so far, oldest first. */
   readonly links: readonly Wire[];
@@ -138,6 +142,8 @@ export async function openTestProxy(options: TestProxyOptions = {}): Promise<Tes
   const proxy = new RedisProxy({
     addresses: relays.map(({ port }) => ({ host: options.host ?? HOST, port })),
     tls: false,
+    certificate: options.certificate,
+    clusterMode: options.clusterMode,
     logger: options.logger ?? SILENT,
     limits: { checkMs: 20, backoffMs: 1, drainMs: 0, settleMs: NEVER, ...times, ...options.limits },
   });
@@ -146,7 +152,7 @@ export async function openTestProxy(options: TestProxyOptions = {}): Promise<Tes
   atEnd(() => proxy.close());
   await waitUntil(() => [...proxy.cluster.replicas.values()].every(({ hasCaughtUp }) => hasCaughtUp));
   const limit = (limits: Partial<ProxyLimits>): void => void Object.assign(proxy.cluster.limits, limits);
-  return { ...server, proxy, relays, links, direct, limit, connect: () => RespClient.connect(port) };
+  return { ...server, proxy, port, relays, links, direct, limit, connect: () => RespClient.connect(port) };
 }
 
 /** Sends the commands of a line, which semicolons separate. Returns their number. */

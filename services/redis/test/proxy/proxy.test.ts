@@ -637,6 +637,27 @@ describe("the proxy spreads no harm:", () => {
     expect(await reply).toBe("PONG");
   });
 
+  it("a client with a request switches before the idle subscribers and the new clients that have waited longer", async () => {
+    const { connect, links, proxy } = await openTestProxy();
+    const [replica] = proxy.cluster.replicas.values();
+    for (let count = 0; count < 10; count++) await ask(await connect(), "SUBSCRIBE news");
+    const client = await connect();
+    await ask(client, "CLIENT SETNAME busy");
+    replica!.opening += 32;
+    const request = vi.spyOn(proxy.cluster, "request");
+    const old = links.length;
+    for (let count = 0; count < 10; count++) send(await connect(), "PING");
+    for (const link of links.slice(0, -1)) link.break();
+    await waitUntil(() => request.mock.calls.length === 20);
+    links.at(-1)!.break();
+    await waitUntil(() => request.mock.calls.length === 21);
+    const reply = ask(client, "INCR n");
+    await waitUntil(() => request.mock.calls.length === 22);
+    replica!.opening--;
+    expect(await reply).toBe(":1");
+    expect(links.slice(old, old + 3).some(({ sent }) => sent.includes("busy"))).toBe(true);
+  });
+
   it("only a few clients connect to a replica at a time", async () => {
     let holds: "replies" | undefined = "replies";
     const { connect, links, proxy } = await openTestProxy({ onLink: (wire) => (wire.holds = holds) });

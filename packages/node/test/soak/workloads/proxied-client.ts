@@ -1,5 +1,5 @@
 // ioredis with its default options behind the proxy. Each error and each closed connection is a problem, unless the cluster had no
-// quorum for as long as docs/proxy.md says.
+// quorum for as long as docs/reference/proxy.md says.
 import { once } from "node:events";
 import { atEnd, pause } from "@quorate/test-kit";
 import { defaultIoredis } from "../../../../../services/redis/test/programs/plain-ioredis.ts";
