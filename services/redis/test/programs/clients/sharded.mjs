@@ -14,6 +14,7 @@ if (name === "ioredis") {
   const { Cluster } = await import("ioredis");
   const options = {
     shardedSubscribers: true,
+    shardedSubscriberHealthCheckInterval: TIMEOUT_MS,
     slotsRefreshTimeout: TIMEOUT_MS,
     redisOptions: { username, password, tls: {}, connectTimeout: TIMEOUT_MS },
   };
