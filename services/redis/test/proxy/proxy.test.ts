@@ -5,7 +5,7 @@ import { atEnd, encode, type RespClient, waitUntil } from "@quorate/test-kit";
 import { createTestAccess } from "@quorate/test-kit/access";
 import { encoded } from "@quorate/test-kit/driver";
 import { describe, expect, it, vi } from "vitest";
-import { LINK_VERSION, SESSION_MS } from "../../src/server/links/proxy-protocol.ts";
+import { LINK_VERSIONS, SESSION_MS } from "../../src/server/links/proxy-protocol.ts";
 import { openTestServer } from "../server/open-server.ts";
 import {
   ask,
@@ -570,7 +570,7 @@ describe("a replica", () => {
       return frames;
     };
     await run(
-      `PROXY LINK name ${replica.genesis.clusterId} ${LINK_VERSION}; AUTH ann secret; PROXY RESTORED; PROXY ATTACH none 1`,
+      `PROXY LINK name ${replica.genesis.clusterId} ${LINK_VERSIONS.highest}; AUTH ann secret; PROXY RESTORED; PROXY ATTACH none 1`,
     );
     await run(`PROXY NUMBER 1 0; GET a; PROXY ATTACH ${(await sessionsOf(direct))[0]} 2`);
     await ask(direct, `ACL SETUSER ann ${rule}`);
@@ -635,6 +635,27 @@ describe("the proxy spreads no harm:", () => {
     limit({ waitMs: Infinity });
     replica!.opening -= 32;
     expect(await reply).toBe("PONG");
+  });
+
+  it("a client with a request switches before the idle subscribers and the new clients that have waited longer", async () => {
+    const { connect, links, proxy } = await openTestProxy();
+    const [replica] = proxy.cluster.replicas.values();
+    for (let count = 0; count < 10; count++) await ask(await connect(), "SUBSCRIBE news");
+    const client = await connect();
+    await ask(client, "CLIENT SETNAME busy");
+    replica!.opening += 32;
+    const request = vi.spyOn(proxy.cluster, "request");
+    const old = links.length;
+    for (let count = 0; count < 10; count++) send(await connect(), "PING");
+    for (const link of links.slice(0, -1)) link.break();
+    await waitUntil(() => request.mock.calls.length === 20);
+    links.at(-1)!.break();
+    await waitUntil(() => request.mock.calls.length === 21);
+    const reply = ask(client, "INCR n");
+    await waitUntil(() => request.mock.calls.length === 22);
+    replica!.opening--;
+    expect(await reply).toBe(":1");
+    expect(links.slice(old, old + 3).some(({ sent }) => sent.includes("busy"))).toBe(true);
   });
 
   it("only a few clients connect to a replica at a time", async () => {
