@@ -18,14 +18,7 @@ function wants(shortcut: Shortcut, now: number, weight: number, inputs: Partial<
 }
 
 function copy(shortcut: Shortcut, now: number, doneBytes: number): void {
-  shortcut.copied(now, {
-    commitIndex: 1,
-    bytes: STATE_BYTES,
-    doneBytes,
-    fetchedBytes: 0,
-    bytesPerSecond: 0,
-    sources: [],
-  });
+  shortcut.copied(now, { bytes: STATE_BYTES, doneBytes });
 }
 
 describe("a shortcut", () => {

@@ -5,7 +5,6 @@
 //
 // Under load, new commits arrive during either way. Both ways then take longer by the same factor, so the comparison ignores that.
 import type { Millis } from "@quorate/core";
-import type { TransferStatus } from "../supervisor-interface.ts";
 
 /** The time of a copy apart from its bytes: the members' offers, and the syncs at its end. */
 const COPY_MS_MIN: Millis = 750;
@@ -35,6 +34,12 @@ export interface ShortcutInputs {
   readonly hasClients: boolean;
   /** Whether an honest member has applied most of the backlog. */
   readonly hasSource: boolean;
+}
+
+/** The part of a `TransferStatus` that shows the speed of a copy. */
+export interface CopyProgress {
+  readonly bytes: number | undefined;
+  readonly doneBytes: number;
 }
 
 interface Copy {
@@ -73,7 +78,7 @@ export class Shortcut {
   }
 
   /** Follows the progress of a copy, and gives up the shortcut if the rest of that copy would take longer than the backlog. */
-  copied(now: Millis, { bytes, doneBytes }: TransferStatus): void {
+  copied(now: Millis, { bytes, doneBytes }: CopyProgress): void {
     if (this.#reason === undefined) return;
     const { stateBytes, weight } = this.#reason;
     const expectedMs = this.#copyMsOf(stateBytes);
