@@ -9,22 +9,13 @@ import type { CommitPoint, EngineCommit } from "../order/commit.ts";
 /** The limits of the next commits, whose blocks stay in memory or are read ahead. */
 const NEXT_COMMITS_MAX = 256;
 const NEXT_BYTES_MAX = 4 * 1024 * 1024;
-/** What a commit and a command weigh in addition to their bytes, because even small ones take time. */
-const COMMIT_WEIGHT = 1024;
-const COMMAND_WEIGHT = 256;
-
-const sizeOf = ({ blocks }: EngineCommit): number => blocks.reduce((sum, { size }) => sum + size, 0);
-
-/** Returns the *weight* of a commit: a rough measure, in bytes, of the work that it takes to apply. */
-export function weightOf({ blocks }: EngineCommit): number {
-  return blocks.reduce((sum, { commands, size }) => sum + size + COMMAND_WEIGHT * commands, COMMIT_WEIGHT);
-}
 
 export class Backlog {
   readonly #nextBytesMax: number;
   readonly #commits: EngineCommit[] = [];
   /** The total size of the blocks, whether or not they are in memory. */
   bytes = 0;
+  /** The total weight of the commits. */
   weight = 0;
 
   /** `blockBytesMax` limits all blocks in memory. The next commits take at most half of that, but the oldest one always counts. */
@@ -48,7 +39,7 @@ export class Backlog {
     const blocks: Block[] = [];
     let bytes = 0;
     for (const commit of this.#commits.slice(0, NEXT_COMMITS_MAX)) {
-      bytes += sizeOf(commit);
+      bytes += commit.size;
       if (bytes > this.#nextBytesMax && blocks.length > 0) break;
       for (const block of commit.blocks) blocks.push(block);
     }
@@ -57,16 +48,16 @@ export class Backlog {
 
   add(commit: EngineCommit): void {
     this.#commits.push(commit);
-    this.bytes += sizeOf(commit);
-    this.weight += weightOf(commit);
+    this.bytes += commit.size;
+    this.weight += commit.weight;
   }
 
   /** Removes and returns the oldest commits, or by default all. */
   take(count: number = this.#commits.length): readonly EngineCommit[] {
     const taken = this.#commits.splice(0, count);
     for (const commit of taken) {
-      this.bytes -= sizeOf(commit);
-      this.weight -= weightOf(commit);
+      this.bytes -= commit.size;
+      this.weight -= commit.weight;
     }
     return taken;
   }

@@ -26,7 +26,7 @@ const MEASURED_MS_MIN: Millis = 200;
 const AVERAGED_MS: Millis = 5000;
 
 export interface ShortcutInputs {
-  /** The weight of the backlog (`weightOf`). */
+  /** The weight of the backlog (`EngineCommit.weight`). */
   readonly weight: number;
   readonly stateBytes: number;
   /** Whether the backlog has reached half of its limit. */

@@ -30,7 +30,7 @@ export class StoredBlocks {
    */
   read(isBacklogFull: boolean, done: () => void): boolean {
     const { backlog, committer } = this.#core;
-    if (this.#isReading || (committer.needed.length === 0 && backlog.commits.length === 0)) return false;
+    if (this.#isReading) return false;
     const isForCommitter = !isBacklogFull && committer.needed.some(isReleased);
     const needed = (): readonly Block[] => (isForCommitter ? committer.needed : backlog.nextBlocks());
     const lacking = needed().filter(isReleased);

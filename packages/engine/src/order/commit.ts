@@ -43,16 +43,28 @@ export interface CommitPoint {
   readonly writers: readonly AuthorIndex[];
 }
 
+/** What a commit and a command weigh in addition to their bytes, because even small ones take time. */
+const COMMIT_WEIGHT = 1024;
+const COMMAND_WEIGHT = 256;
+
 /** A commit: the blocks that one anchor adds to the log. */
 export class EngineCommit implements Commit {
   readonly point: CommitPoint;
   readonly blocks: readonly Block[];
   readonly endsEpoch: boolean;
+  /** The total size of the blocks. */
+  readonly size: number = 0;
+  /** A rough measure, in bytes, of the work that the commit takes to apply. */
+  readonly weight: number = COMMIT_WEIGHT;
 
   constructor(point: CommitPoint, blocks: readonly Block[], endsEpoch: boolean) {
     this.endsEpoch = endsEpoch;
     this.point = point;
     this.blocks = blocks;
+    for (const { commands, size } of blocks) {
+      this.size += size;
+      this.weight += size + COMMAND_WEIGHT * commands;
+    }
   }
 
   get index(): CommitIndex {

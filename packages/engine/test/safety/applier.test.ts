@@ -2,10 +2,10 @@
 import * as fc from "fast-check";
 import { describe, expect, it, vi } from "vitest";
 import { Applier } from "../../src/apply/applier.ts";
-import { Backlog, weightOf } from "../../src/apply/backlog.ts";
+import { Backlog } from "../../src/apply/backlog.ts";
 import { READ_BYTES } from "../../src/apply/stored-blocks.ts";
 import { DEFAULT_RULES, DEFAULT_TUNING, type Tuning } from "../../src/options.ts";
-import type { CommitPoint, EngineCommit } from "../../src/order/commit.ts";
+import { type CommitPoint, EngineCommit } from "../../src/order/commit.ts";
 import type { Progress } from "../../src/ports.ts";
 import { Backpressure } from "../../src/propose/backpressure.ts";
 
@@ -75,9 +75,9 @@ function openApplier(machine: Machine, { commitMs = 0, roomBytes = Number.POSITI
   const derive = (count: number): void => {
     for (let left = count; left > 0; left--) {
       const index = (core.dag.top = Math.max(core.dag.top, machine.index) + 1);
-      const commit = { index, time: index, point: pointAt(index), blocks: [block] } as unknown as EngineCommit;
+      const commit = new EngineCommit({ ...pointAt(index), time: index }, [block as never], false);
       backlog.add(commit);
-      backpressure.derived(weightOf(commit), core.isNeeded);
+      backpressure.derived(commit.weight, core.isNeeded);
     }
   };
   const applier = new Applier(core as never, { ...DEFAULT_TUNING, ...tuning }, ports as never);
@@ -146,7 +146,7 @@ describe("a member with thousands of commits to apply", () => {
 
   it("applies them in slices of 20 ms, and measures their time including that between the slices", () => {
     const { backlog, clock, machine, ports, run } = openBehind();
-    const weight = weightOf(backlog.commits[0]!);
+    const weight = backlog.commits[0]!.weight;
     expect([run(), machine.index]).toEqual([true, 20]);
     clock.idleMs += 7;
     run();
