@@ -8,8 +8,12 @@ const RETURNING = { stateBytes: STATE_BYTES, isUrgent: false, hasClients: false,
 /** Returns a shortcut for which a backlog takes a millisecond for each unit of weight. */
 function measured(): Shortcut {
   const shortcut = new Shortcut();
-  for (let slice = 0; slice < 20; slice++) shortcut.applied(20, 20);
+  work(shortcut, 2000);
   return shortcut;
+}
+
+function work(shortcut: Shortcut, ms: number): void {
+  for (let slice = 0; slice < ms / 20; slice++) shortcut.applied(20, 20);
 }
 
 function wants(shortcut: Shortcut, now: number, weight: number, inputs: Partial<ShortcutInputs> = {}): boolean {
@@ -43,6 +47,28 @@ describe("a shortcut", () => {
 
   it("is not wanted before the applier has been measured", () => {
     expect(wants(new Shortcut(), 0, 1e9)).toBe(false);
+  });
+
+  it.each([
+    { stall: "a slice", weight: 20, ms: 3000, times: 1 },
+    { stall: "a flush", weight: 0, ms: 30, times: 100 },
+  ])("is not wanted with clients because $stall has stalled once", ({ ms, times, weight }) => {
+    const shortcut = new Shortcut();
+    for (let time = 0; time < times; time++) {
+      shortcut.applied(weight, ms);
+      expect(wants(shortcut, 0, 3000, { hasClients: true })).toBe(false);
+    }
+    for (let rest = 3000; rest > 0; rest -= 20) {
+      work(shortcut, 20);
+      expect(wants(shortcut, 0, rest, { hasClients: true })).toBe(false);
+    }
+  });
+
+  it.each([false, true])("follows another one only if the backlog grows again (urgent: %s)", (isUrgent) => {
+    const shortcut = measured();
+    shortcut.left(100_000);
+    const wanted = [100_000, 80_000, 99_000, 101_000].map((weight) => wants(shortcut, 0, weight, { isUrgent }));
+    expect(wanted).toEqual([false, false, false, true]);
   });
 
   it("stays wanted during the search, until the backlog takes half as long as the copy", () => {

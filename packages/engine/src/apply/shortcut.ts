@@ -3,7 +3,8 @@
 //
 //   applying ──the copy is probably quicker──► wanted ──► copying ──it ends, or turns out slower──► applying
 //
-// Under load, new commits arrive during either way. Both ways then take longer by the same factor, so the comparison ignores that.
+// Under load, new commits arrive during either way, and the comparison ignores that. But backpressure does not hold them back during a
+// copy, so each copy leaves a new backlog. If that one shrinks by itself, the member applies it, or it might copy without end.
 import type { Millis } from "@quorate/core";
 import type { TransferStatus } from "../supervisor-interface.ts";
 
@@ -18,6 +19,14 @@ const MEASURED_BYTES_MIN = 1024 * 1024;
  * is better than waiting only beyond the usual deadline.
  */
 const SAVED_MS_MIN: Millis = 10_000;
+/**
+ * One stall makes the applier seem far slower than it is. So that saving must last through this much work on further commits, in which
+ * one slice counts for at most `CONFIRMING_SLICE_MS_MAX`.
+ */
+const CONFIRMED_MS_MIN: Millis = 2000;
+const CONFIRMING_SLICE_MS_MAX: Millis = 100;
+/** After a shortcut, the backlog must grow by this factor before the next one. */
+const GROWTH_FACTOR = 5 / 4;
 /** After a copy, the member applies commits for this multiple of its time, because a copy also takes the time of its sources. */
 const PAUSE_FACTOR = 2;
 /** One failed copy raises the expected time by at most this factor, so that a silent source does not rule out all later copies. */
@@ -53,6 +62,10 @@ export class Shortcut {
   #copy: Copy | undefined;
   #pausesUntil: Millis = Number.NEGATIVE_INFINITY;
   #hasFailed = false;
+  /** The work on commits since a shortcut has begun to promise `SAVED_MS_MIN`. */
+  #confirmedMs: Millis = 0;
+  /** The least weight of the backlog since the last shortcut. */
+  #leastWeight = 0;
   /** The inputs of the last decision for a shortcut; undefined while none is wanted. */
   #reason: ShortcutInputs | undefined;
 
@@ -65,10 +78,18 @@ export class Shortcut {
     const kept = Math.exp(-ms / AVERAGED_MS);
     this.#applyMs = kept * this.#applyMs + Math.min(ms, AVERAGED_MS);
     this.#appliedWeight = kept * this.#appliedWeight + weight;
+    if (weight > 0) this.#confirmedMs += Math.min(ms, CONFIRMING_SLICE_MS_MAX);
+  }
+
+  /** Records the weight of the backlog that a snapshot has left. */
+  left(weight: number): void {
+    this.#leastWeight = weight;
   }
 
   /** Decides whether a shortcut is wanted. `inputs` is undefined if the backlog is short. During the copy, `copied` decides. */
   decide(now: Millis, inputs: ShortcutInputs | undefined): void {
+    if (inputs !== undefined) this.#leastWeight = Math.min(this.#leastWeight, inputs.weight);
+    if (inputs === undefined || this.#savedMs(inputs) <= SAVED_MS_MIN) this.#confirmedMs = 0;
     if (this.#copy === undefined) this.#reason = inputs !== undefined && this.#pays(now, inputs) ? inputs : undefined;
   }
 
@@ -98,12 +119,18 @@ export class Shortcut {
     this.#hasFailed = !isRestored;
   }
 
-  #pays(now: Millis, { hasClients, hasSource, isUrgent, stateBytes, weight }: ShortcutInputs): boolean {
+  #pays(now: Millis, inputs: ShortcutInputs): boolean {
+    const { hasClients, hasSource, isUrgent, stateBytes, weight } = inputs;
     // The estimates waver, and each new search pins snapshots at the sources. So a search goes on unless the backlog has halved.
     if (this.isWanted) return this.applyMsOf(weight) > this.#copyMsOf(stateBytes) / 2;
     // No commit is applied during a copy. So copies that fail must leave time for the backlog, however long it is.
     if (!hasSource || (now < this.#pausesUntil && (this.#hasFailed || !isUrgent))) return false;
-    return this.applyMsOf(weight) > this.#copyMsOf(stateBytes) + (hasClients && !isUrgent ? SAVED_MS_MIN : 0);
+    if (weight < GROWTH_FACTOR * this.#leastWeight) return false;
+    return hasClients && !isUrgent ? this.#confirmedMs >= CONFIRMED_MS_MIN : this.#savedMs(inputs) > 0;
+  }
+
+  #savedMs({ stateBytes, weight }: ShortcutInputs): Millis {
+    return this.applyMsOf(weight) - this.#copyMsOf(stateBytes);
   }
 
   /** Returns the time that the applier needs for commits of this weight; 0 until it has been measured. */
