@@ -147,6 +147,13 @@ describe("createMetrics", () => {
     expect({ status, output: stdout + stderr }).toEqual({ status: 0, output: "" });
   });
 
+  it.each(["member", "spare", "observer"] as const)("counts the voters only on a member: %s", async (role) => {
+    const made = createMetrics();
+    const status = () => ({ ...STATUS, role });
+    made.watch({ stats: () => undefined, status, transport: () => undefined, directory: DIRECTORY });
+    expect(value(await scrape(made), "quorate_voting_weight")).toBe(role === "member" ? STATUS.quorum.voting : 0);
+  });
+
   it("reads the status once per scrape", async () => {
     const made = createMetrics();
     let reads = 0;

@@ -316,12 +316,14 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   gauge("reachable_weight", "Stake that this replica can reach, including its own.", (set) =>
     set(status().quorum.reachable),
   );
-  gauge("voting_weight", "Stake of the members that could vote now, including this replica.", (set) =>
-    set(status().quorum.voting),
-  );
-  gauge("largest_voting_weight", "Largest stake of one member that could vote now.", (set) =>
-    set(Math.max(0, ...status().members.map(({ canVote, stake }) => (canVote ? stake : 0)))),
-  );
+  // Only members get the keep-alives that say who can vote. The count of another replica would keep the alert silent.
+  gauge("voting_weight", "On a member: stake of the members that could vote now, including this one.", (set) => {
+    if (status().role === "member") set(status().quorum.voting);
+  });
+  gauge("largest_voting_weight", "On a member: largest stake of one member that could vote now.", (set) => {
+    const { members, role } = status();
+    if (role === "member") set(Math.max(0, ...members.map(({ canVote, stake }) => (canVote ? stake : 0))));
+  });
 
   gauge("window", "Number of open rounds in the current epoch.", (set) => set(status().cluster.window));
   gauge("round", "Highest accepted round.", (set) => set(status().round));
