@@ -166,11 +166,15 @@ tests:
     input_series:
       - { series: 'quorate_reachable_weight{job="quorate", instance="a"}', values: "3x6" }
       - { series: 'quorate_voting_weight{job="quorate", instance="a"}', values: "3 3 3 2x3" }
+      - { series: 'quorate_voting_weight{job="quorate", instance="c"}', values: "3x6" }
+      - { series: 'quorate_largest_voting_weight{job="quorate", instance="c"}', values: "1x6" }
+      - { series: 'quorate_quorum_size{job="quorate", instance="c"}', values: "2x6" }
+      - { series: 'quorate_server_ready{job="quorate", instance="c"}', values: "1 1 1 0x3" }
       - { series: 'quorate_largest_voting_weight{job="quorate", instance="a"}', values: "1x6" }
       - { series: 'quorate_quorum_size{job="quorate", instance="a"}', values: "2x6" }
     promql_expr_test:
       - { eval_time: 2m, expr: *firing, exp_samples: [] }
-      - eval_time: 5m
+      - eval_time: 4m
         expr: *firing
         exp_samples:
           - { labels: '{alertname="QuorateNoFurtherFailureTolerated"}', value: 1 }

@@ -36,10 +36,14 @@ groups:
           summary: "{{ $labels.instance }} is running, but is not ready"
           description: Run `quorate explain` on it.
           repair: docs/repair.md#find-out-what-is-wrong
+      # A member that is far behind may not know that it does not vote, so its own count is left out.
       - alert: QuorateNoFurtherFailureTolerated
         expr: >-
           max by (job) (quorate_reachable_weight - quorate_quorum_size) >= 0
-          unless on (job) quorate_voting_weight - quorate_largest_voting_weight >= quorate_quorum_size
+          unless on (job) (
+            quorate_voting_weight - quorate_largest_voting_weight >= quorate_quorum_size
+            unless on (job, instance) quorate_server_ready == 0
+          )
         for: 1m
         labels: { severity: critical }
         annotations:

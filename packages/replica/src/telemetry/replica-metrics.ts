@@ -331,8 +331,8 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   gauge("undecided_round", "Oldest round with an undecided slot.", (set) => set(status().undecidedRound));
   gauge("decided_slot", "Index of the last decided commit.", (set) => set(status().commitIndex));
   gauge("applied_slot", "Index of the last applied commit.", (set) => set(status().appliedIndex));
-  gauge("backlog_bytes", "Size of the decided commits that are not applied yet.", (set) => set(status().backlog.bytes));
-  gauge("backlog_seconds", "Log time that those commits span, or the time to apply them if that is longer.", (set) =>
+  gauge("backlog_bytes", "Size of the backlog: the decided commits that are not applied yet.", (set) => set(status().backlog.bytes));
+  gauge("backlog_seconds", "Log time that the backlog spans, or the time to apply it if that is longer.", (set) =>
     set((status().members.find(({ self }) => self)?.backlogMs ?? 0) / 1000),
   );
   gauge("flushed_slot", "Index of the last commit whose state is on disk.", (set) =>
