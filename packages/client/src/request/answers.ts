@@ -14,6 +14,8 @@ export type CommandAnswer =
  */
 export type OperationAnswer =
   | Operation
+  /** The number is rejected, but a Byzantine replica can still run a ledger transaction that it has seen in the command. */
+  | ({ readonly state: "copyable" } & Rejection)
   /** The session is unknown or has ended. */
   | { readonly state: "no-session"; readonly message: string }
   | { readonly state: "none"; readonly reason: string };

@@ -22,7 +22,7 @@ import type { CommandId } from "./session.ts";
  */
 export interface Operations {
   readonly attemptMs: number;
-  query(id: CommandId, action: "read" | "resolve", deadline: Deadline): Promise<OperationAnswer>;
+  query(id: CommandId, action: "read" | "resolve", deadline: Deadline, command: Command): Promise<OperationAnswer>;
 }
 
 export function operationRequest({ session, seq }: CommandId, action: "read" | "resolve"): HttpRequest {
@@ -90,8 +90,20 @@ export class PendingCommand {
   applyOperation(operation: OperationAnswer, refusal?: CommandError): boolean {
     if (operation.state === "applied") this.commit(operation.reply, undefined);
     else if (operation.state === "rejected") this.reject(operation.ran === true ? operation : (refusal ?? operation));
+    else if (operation.state === "copyable") this.#leaveOpen(refusal ?? operation);
     else return false;
     return true;
+  }
+
+  /** Sets an outcome that stays indeterminate, although the state of the command's number is final. */
+  #leaveOpen(rejection: CommandError): void {
+    this.reject(rejection);
+    const text =
+      `${nameOf(this.command)} was rejected (${printError(rejection)}), but a Byzantine replica can still run a ledger ` +
+      "transaction in it. Send it again, or look for its receipt";
+    const { session, seq } = this.id!;
+    const error = new IndeterminateError(text, { session: session.id, seq, resolve: () => this.#resolve() });
+    this.outcome = { kind: "indeterminate", error };
   }
 
   /**
@@ -101,7 +113,7 @@ export class PendingCommand {
   async finish({ deadline, certain }: Call, timeoutReason: string): Promise<void> {
     if (this.mayBeApplied && this.id !== undefined && !deadline.isAborted) {
       const last = new Deadline(this.#operations.attemptMs, deadline.signal);
-      const operation = await this.#operations.query(this.id, certain ? "resolve" : "read", last);
+      const operation = await this.#operations.query(this.id, certain ? "resolve" : "read", last, this.command);
       if (this.applyOperation(operation)) return;
     }
     this.giveUp(deadline.isAborted ? "the caller stopped waiting" : timeoutReason);
@@ -137,7 +149,8 @@ export class PendingCommand {
     const copy = new PendingCommand(this.command, this.isNumbered, this.#operations);
     copy.id = this.id;
     copy.mayBeApplied = true;
-    const operation = await this.#operations.query(this.id!, "resolve", new Deadline(2 * this.#operations.attemptMs));
+    const deadline = new Deadline(2 * this.#operations.attemptMs);
+    const operation = await this.#operations.query(this.id!, "resolve", deadline, this.command);
     if (!copy.applyOperation(operation)) copy.giveUp(unresolvedReason(operation));
     return mapOutcome(copy.outcome!, this.command.decode);
   }

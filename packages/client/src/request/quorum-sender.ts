@@ -37,6 +37,18 @@ export interface QuorumSenderOptions {
  */
 const CLOCK_DIFFERENCE_MS_MAX = 300_000;
 
+/** The commands that can run a transaction of the ledger. Others, such as `TXN` and `ONCE`, can contain them. */
+const RUNS_TRANSACTION = /^(eth\.send|eval|evalsha|fcall)$/i;
+const NAME_BYTES_MAX = "eth.send".length;
+
+const mayRunTransaction = ({ kind, words }: Command): boolean =>
+  kind === "write" &&
+  words.some((word) =>
+    RUNS_TRANSACTION.test(
+      word instanceof Uint8Array ? String.fromCharCode(...word.subarray(0, NAME_BYTES_MAX + 1)) : String(word),
+    ),
+  );
+
 export class QuorumSender implements RequestSender {
   readonly byzantine: number;
   readonly #http: Http;
@@ -58,7 +70,7 @@ export class QuorumSender implements RequestSender {
     this.#sessions = new SessionPool((deadline) => this.#openSession(deadline));
     this.#operations = {
       attemptMs: http.attemptMs,
-      query: (id, action, deadline) => this.#queryOperation(id, action, deadline),
+      query: (...args) => this.#queryOperation(...args),
     };
   }
 
@@ -116,13 +128,22 @@ export class QuorumSender implements RequestSender {
     });
     if (pending.rejection?.code !== "REJECTED" || pending.rejection.ran === true) return;
     // The command may have expired because log time is ahead. Later commands use the log time that f + 1 replicas report.
-    const result = await this.#agree<number>(async (replica) => {
-      const exchange = await this.#http.request(replica, { method: "GET", path: "/v1/status" }, call.deadline);
+    const ahead = await this.#fromStatus(
+      ({ logTime }) => Math.round((logTime - Date.now()) / CLOCK_DIFFERENCE_MS_MAX),
+      call.deadline,
+    );
+    if (ahead !== undefined && ahead >= 0) this.#ahead = ahead;
+  }
+
+  /** Returns the value that `read` finds in the status of f + 1 replicas, or undefined if there is none. */
+  async #fromStatus<T>(read: (status: StatusReport) => T, deadline: Deadline): Promise<T | undefined> {
+    const result = await this.#agree<T>(async (replica) => {
+      const exchange = await this.#http.request(replica, { method: "GET", path: "/v1/status" }, deadline);
       if (exchange.kind !== "response") return { kind: "none", reason: exchange.reason };
-      const value = Math.round(((exchange.body as StatusReport)?.logTime - Date.now()) / CLOCK_DIFFERENCE_MS_MAX);
+      const value = read(exchange.body as StatusReport);
       return { kind: "answer", value, text: JSON.stringify(value) };
-    }, call.deadline);
-    if (result.kind === "agreed" && result.value >= 0) this.#ahead = result.value;
+    }, deadline);
+    return result.kind === "agreed" ? result.value : undefined;
   }
 
   async #writeNumbered(pending: PendingCommand, id: CommandId, call: Call): Promise<void> {
@@ -142,7 +163,7 @@ export class QuorumSender implements RequestSender {
       if (answer.outcome === "none" && !answer.sent) continue;
       pending.mayBeApplied = true;
       if (answer.outcome === "rejected" && !isTemporary(answer)) rejections.set(replica, answer);
-      const operation = await this.#queryOperation(id, "read", deadline);
+      const operation = await this.#queryOperation(id, "read", deadline, command);
       if (operation.state === "none") continue;
       const rejection = this.#commonRejection(rejections);
       // An earlier attempt may have resolved the number, and have missed the answer.
@@ -155,7 +176,7 @@ export class QuorumSender implements RequestSender {
       if (rejection !== undefined) {
         // A correct replica rejects the command, so it is useless to send it again. Resolving its number prevents a Byzantine
         // replica from submitting it later.
-        if (pending.applyOperation(await this.#queryOperation(id, "resolve", deadline), rejection)) return;
+        if (pending.applyOperation(await this.#queryOperation(id, "resolve", deadline, command), rejection)) return;
       }
     }
     await pending.finish(call, `no ${this.#needed} replicas reported the same outcome in time`);
@@ -209,14 +230,24 @@ export class QuorumSender implements RequestSender {
     return bound.length === key.length && bound.every((byte, at) => byte === key[at]);
   }
 
-  async #queryOperation(id: CommandId, action: "read" | "resolve", deadline: Deadline): Promise<OperationAnswer> {
+  async #queryOperation(
+    id: CommandId,
+    action: "read" | "resolve",
+    deadline: Deadline,
+    command: Command,
+  ): Promise<OperationAnswer> {
     const result = await this.#agree<OperationAnswer>(async (replica) => {
       const answer = readOperation(await this.#http.request(replica, operationRequest(id, action), deadline));
       if (answer.state === "none") return { kind: "none", reason: answer.reason };
       return { kind: "answer", value: answer, text: textOfOperation(answer) };
     }, deadline);
-    if (result.kind === "agreed") return result.value;
-    return { state: "none", reason: `no ${this.#needed} replicas reported the same outcome` };
+    if (result.kind !== "agreed")
+      return { state: "none", reason: `no ${this.#needed} replicas reported the same outcome` };
+    const operation = result.value;
+    if (operation.state !== "rejected" || operation.ran === true || !mayRunTransaction(command)) return operation;
+    // The signature of a transaction covers neither the number nor the expiry time, and each member can resolve a number.
+    const hasLedger = await this.#fromStatus(({ cluster }) => cluster.services.includes("ledger"), deadline);
+    return hasLedger === false ? operation : { ...operation, state: "copyable" };
   }
 
   #postToQuorum(request: CommandRequest, deadline: Deadline, waitMs = 0): Promise<Agreement<CommandAnswer>> {
