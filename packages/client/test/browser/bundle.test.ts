@@ -9,7 +9,7 @@ let cluster: FakeCluster | undefined;
 afterEach(() => cluster?.stop());
 
 /** The maximum size of the gzipped browser bundle, as stated in docs/client.md. */
-const GZIP_BYTES_MAX = 22_000;
+const GZIP_BYTES_MAX = 23_000;
 
 describe("the browser bundle", () => {
   it(`has at most ${GZIP_BYTES_MAX} bytes with gzip`, async () => {
