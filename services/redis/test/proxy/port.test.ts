@@ -7,7 +7,7 @@ import type { Instruments } from "@quorate/server";
 import { atEnd, encode, waitUntil } from "@quorate/test-kit";
 import { takeOverTls } from "@quorate/test-kit/tls-records";
 import { describe, expect, it } from "vitest";
-import { afterChecks, ask, openTestProxy, send, type TestProxy } from "./open-proxy.ts";
+import { afterChecks, ask, blocked, openTestProxy, send, type TestProxy } from "./open-proxy.ts";
 
 const HOST = "127.0.0.1";
 const KIB = 1024;
@@ -138,6 +138,23 @@ describe("the proxy closes", () => {
     await waitUntil(() => reasonsOf(test).includes("memory"));
     ann.write("\r\n");
     expect(await ann.reply()).toHaveLength(200 * KIB + 2);
+  });
+
+  it("a subscriber for good, even if a write to it reaches the limit while its request waits", async () => {
+    const test = await openTestProxy();
+    const { cluster, memory } = test.proxy;
+    dial(test.port).write("HELLO 3\r\nSUBSCRIBE news\r\nBLPOP jobs 0\r\n");
+    await blocked(test.direct, 1);
+    while (memory.bytes < 500 * KIB) await ask(test.direct, `PUBLISH news ${"v".repeat(50 * KIB)}`);
+    await waitUntil(async () => {
+      // This room suffices for a short message, but not for the overhead of its write.
+      memory.bytesMax = memory.bytes + 200;
+      await ask(test.direct, "PUBLISH news short");
+      await afterChecks(test.proxy, 2);
+      return reasonsOf(test).includes("memory");
+    });
+    // One more link ends the session of the request.
+    await waitUntil(() => cluster.replicas.values().every(({ links }) => links === 0), "the end of all links");
   });
 
   it("a client that does not finish a request, but no idle or waiting one", async () => {
