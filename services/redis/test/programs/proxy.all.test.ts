@@ -10,6 +10,8 @@ import { begin } from "./tools.ts";
 
 const TEST_MS = 1_200_000;
 const WAIT_MS = 120_000;
+/** The rounds that each client completes during a fault, and after it. */
+const ROUNDS = 50;
 
 /** The command line of each client, without its arguments. */
 type Commands = Readonly<Record<string, readonly string[]>>;
@@ -53,7 +55,7 @@ const CLUSTERS: Readonly<Record<string, () => Promise<{ cluster: ProcessCluster;
  * other line than the next number is an error, a duplicate or a loss.
  */
 function startCounter(name: string, command: readonly string[], problems: string[]) {
-  const counter = { count: 0, received: 0, pauseMs: 0, at: 0 };
+  const counter = { name, count: 0, received: 0, pauseMs: 0, at: 0 };
   const child = startProcess(command, { cwd: CLIENTS, stdio: "pipe" });
   let errors = "";
   child.stderr!.on("data", (text) => (errors = `${errors}${text}`.slice(-2000)));
@@ -79,9 +81,12 @@ async function expectNoProblem(
   const counters = Object.entries(commands).map(([name, words]) => startCounter(name, [...words, name, url], problems));
   const progress = async (): Promise<void> => {
     const before = counters.map(({ count }) => count);
-    const isDone = () =>
-      problems.length > 0 || counters.every(({ count, received }, at) => Math.min(count, received) > before[at]! + 50);
-    await waitUntil(isDone, "progress", WAIT_MS);
+    // The limit is for each round, so that it finds a stall, and does not measure the speed of the machine.
+    for (let round = 1; round <= ROUNDS; round++)
+      for (const [at, counter] of counters.entries()) {
+        const isDone = () => problems.length > 0 || Math.min(counter.count, counter.received) > before[at]! + round;
+        await waitUntil(isDone, `progress of ${counter.name}`, WAIT_MS);
+      }
     expect(problems).toEqual([]);
   };
   await progress();

@@ -2,12 +2,14 @@
 import io.lettuce.core.ScriptOutputType;
 import io.lettuce.core.pubsub.RedisPubSubAdapter;
 import java.net.URI;
+import java.nio.ByteBuffer;
 import java.util.List;
 import java.util.Set;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CountDownLatch;
 import java.util.function.BiFunction;
 import java.util.stream.Collectors;
+import javax.net.ssl.SSLContext;
 import redis.clients.jedis.DefaultJedisClientConfig;
 import redis.clients.jedis.HostAndPort;
 import redis.clients.jedis.JedisShardedPubSub;
@@ -15,7 +17,15 @@ import redis.clients.jedis.JedisShardedPubSub;
 public class Sharded {
   static final String SCRIPT = "return redis.call('INCR', KEYS[1])";
 
+  /** Jedis would load TLS only after it has connected. On a busy machine, that outlasts the time that the proxy gives a handshake. */
+  static void loadTls() throws Exception {
+    var engine = SSLContext.getDefault().createSSLEngine();
+    engine.setUseClientMode(true);
+    engine.wrap(ByteBuffer.allocate(0), ByteBuffer.allocate(engine.getSession().getPacketBufferSize()));
+  }
+
   public static void main(String[] args) throws Exception {
+    loadTls();
     var name = args[0];
     Callable<List<Object>> count;
     BiFunction<String, String, Long> publish;
