@@ -5,7 +5,8 @@ import * as fc from "fast-check";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
 import { randomNumbers } from "../../test/transport/random-numbers.ts";
 import { newPeerCounters } from "./facts.ts";
-import { AHEAD_MAX, LANES_MAX, Lanes, type LaneWire } from "./lanes.ts";
+import { LANES_MAX, LaneLimit } from "./lane-limit.ts";
+import { AHEAD_MAX, Lanes, type LaneWire } from "./lanes.ts";
 
 let now = 0;
 beforeEach(() => {
@@ -18,7 +19,7 @@ function newEnd() {
   const delivered: Uint8Array[] = [];
   const violated = vi.fn();
   const counters = newPeerCounters();
-  const lanes = new Lanes(counters, { frame: (bytes) => delivered.push(bytes), violated });
+  const lanes = new Lanes(counters, new LaneLimit(), { frame: (bytes) => delivered.push(bytes), violated });
   return { counters, delivered, lanes, violated };
 }
 
@@ -153,10 +154,20 @@ it.each([10, 50, 200, 2000])(
     expect(link.run(300)).toBeLessThan(1.15 * without);
     expect(link.receiver.counters.lanesEnded.congested).toBeGreaterThan(0);
     kilobits = 10_000;
-    link.run(420);
+    // The pause and the ceiling end within 10 minutes, and then one lane opens each second.
+    link.run(600 + LANES_MAX);
     expect(link.sender.lanes.count).toBe(LANES_MAX);
   },
 );
+
+it("stays below the number of lanes that has congested a link, and tries that number ever more rarely", () => {
+  const link = newLink(bottleneck(() => 1250, 60));
+  const congestions = () => link.receiver.counters.lanesEnded.congested / LANES_MAX;
+  link.run(60, 400);
+  expect([congestions(), link.sender.lanes.count]).toEqual([1, LANES_MAX - 1]);
+  link.run(240, 400);
+  expect([congestions(), link.sender.lanes.count]).toEqual([2, LANES_MAX - 1]);
+});
 
 it.each([20, 100, 400, 1280])("sends at most four further bytes for each byte of frames of %i bytes", (size) => {
   let own = 0;

@@ -6,14 +6,15 @@
 //
 // Two rules keep the copies from harming a thin link. Their bytes have a budget, which starts small and doubles with each lane, and
 // lanes open one at a time. So each new lane is a probe. And the receiver closes all lanes if the copies wait in a queue.
+// `LaneLimit` then delays the next probe, and stops it earlier.
 import { type Millis, Reader, Writer } from "@quorate/core";
 import { HEADS } from "@quorate/engine";
 import { Congestion } from "./congestion.ts";
 import type { LaneEnd, LinkEnd, PeerCounters } from "./facts.ts";
 import { LENGTH_BYTES } from "./frame-reader.ts";
+import { LANES_MAX, type LaneLimit } from "./lane-limit.ts";
 import type { Wire } from "./wire.ts";
 
-export const LANES_MAX = 6;
 /** The largest copy. It fits into one packet. A larger frame is not repeated. */
 export const COPY_BYTES_MAX = 1300;
 /** The most bytes of a copy's time, and also of a frame's number and length together. */
@@ -26,9 +27,6 @@ const SHARE_MAX = 4;
 const CREDIT_BYTES_MAX = LANES_MAX * COPY_BYTES_MAX;
 /** The receiver drops a copied frame that is further ahead of the next frame. */
 export const AHEAD_MAX = 1024;
-/** After a lane has ended, none is dialed for a while. The pause grows unless the lanes have lasted for `STEADY_MS` in between. */
-const PAUSE = { msMin: 2_000, factor: 4, msMax: 600_000 };
-const STEADY_MS: Millis = 60_000;
 
 export type LaneWire = Pick<
   Wire,
@@ -50,6 +48,7 @@ interface Lane {
 
 export class Lanes {
   readonly #counters: PeerCounters;
+  readonly #limit: LaneLimit;
   readonly #owner: LanesOwner;
   /** The open lanes, in the order of their next turns. */
   #lanes: Lane[] = [];
@@ -66,10 +65,11 @@ export class Lanes {
   /** The copied frames that wait for an earlier frame, by number. */
   readonly #ahead = new Map<number, Uint8Array>();
   #congestion = new Congestion<Lane>();
-  #dialAt: Millis = Number.NEGATIVE_INFINITY;
-  #pauseMs: Millis = 0;
+  /** The number of lanes when the newest one opened. Lanes that the peer closes together end here one by one. */
+  #reached = 0;
 
-  constructor(counters: PeerCounters, owner: LanesOwner) {
+  constructor(counters: PeerCounters, limit: LaneLimit, owner: LanesOwner) {
+    this.#limit = limit;
     this.#counters = counters;
     this.#owner = owner;
   }
@@ -78,15 +78,20 @@ export class Lanes {
     return this.#lanes.length;
   }
 
+  get wires(): readonly LaneWire[] {
+    return this.#lanes.map(({ wire }) => wire);
+  }
+
   /** Whether it is time to try one more lane. */
   mayGrow(now: Millis): boolean {
-    return this.count < LANES_MAX && now >= this.#dialAt && !this.#congestion.isSuspected(now);
+    return this.count < this.#limit.at(now) && !this.#congestion.isSuspected(now);
   }
 
   /** Adds a connection that has finished its handshake, and is paused. */
   add(wire: LaneWire): void {
     const lane = { wire, sent: this.#sent };
     this.#lanes.push(lane);
+    this.#reached = this.count;
     wire.frameBytesMax = COPY_BYTES_MAX;
     wire.owner = {
       frame: (copy) => this.#receiveCopy(lane, copy),
@@ -102,7 +107,7 @@ export class Lanes {
   /** Call this if a lane could not be opened. */
   dialFailed(): void {
     this.#counters.lanesEnded.failed += 1;
-    this.#pause();
+    this.#limit.pause(performance.now());
   }
 
   /** Call this with each frame that is queued on the connection `blocks`. */
@@ -146,9 +151,9 @@ export class Lanes {
     }
   }
 
+  /** Closes all lanes. The connection `blocks` may stay open, and get new lanes later. */
   close(): void {
-    for (const { wire } of this.#lanes) wire.reset();
-    this.#lanes = [];
+    if (this.count > 0) this.#remove(this.#lanes);
     this.#ahead.clear();
   }
 
@@ -198,20 +203,16 @@ export class Lanes {
     }
   }
 
-  /** A reset also discards the copies that wait in the kernels of both ends, so a congested link recovers at once. */
   #end(ended: readonly Lane[], end: LaneEnd): void {
-    for (const { wire } of ended) wire.reset();
     this.#counters.lanesEnded[end] += ended.length;
-    this.#lanes = this.#lanes.filter((lane) => !ended.includes(lane));
-    if (this.count === 0) this.#congestion = new Congestion();
-    this.#pause();
+    this.#remove(ended);
   }
 
-  #pause(): void {
-    const now = performance.now();
-    // Lanes that end together count once.
-    if (now < this.#dialAt) return;
-    this.#pauseMs = now < this.#dialAt + STEADY_MS ? Math.min(PAUSE.msMax, PAUSE.factor * this.#pauseMs) : PAUSE.msMin;
-    this.#dialAt = now + this.#pauseMs;
+  /** A reset also discards the copies that wait in the kernels of both ends, so a congested link recovers at once. */
+  #remove(ended: readonly Lane[]): void {
+    for (const { wire } of ended) wire.reset();
+    this.#lanes = this.#lanes.filter((lane) => !ended.includes(lane));
+    if (this.count === 0) this.#congestion = new Congestion();
+    this.#limit.lowerBelow(this.#reached, performance.now());
   }
 }

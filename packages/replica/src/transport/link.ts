@@ -7,6 +7,7 @@ import type { Channel } from "@quorate/engine";
 import { PAUSE_MS_MAX } from "@quorate/server";
 import type { LinkEnd, PeerCounters } from "./facts.ts";
 import { LENGTH_BYTES } from "./frame-reader.ts";
+import type { LaneLimit } from "./lane-limit.ts";
 import { Lanes } from "./lanes.ts";
 import type { Wire } from "./wire.ts";
 
@@ -23,7 +24,8 @@ export interface LinkOptions {
   /** A random id that the dialing replica chooses each time its process starts. Together with `attempt`, it identifies the link. */
   readonly boot: number;
   readonly attempt: number;
-  readonly allowsLanes: boolean;
+  /** Undefined if this replica allows no lanes. */
+  readonly laneLimit: LaneLimit | undefined;
   readonly queueBytesMax: number;
   readonly counters: PeerCounters;
   readonly owner: LinkOwner;
@@ -55,8 +57,8 @@ export class Link {
     this.boot = options.boot;
     this.attempt = options.attempt;
     this.#options = options;
-    this.lanes = options.allowsLanes
-      ? new Lanes(options.counters, {
+    this.lanes = options.laneLimit
+      ? new Lanes(options.counters, options.laneLimit, {
           // The owner of an earlier frame of the same copy may have closed the link.
           frame: (bytes) => this.#ended || this.#receive(bytes, "blocks"),
           violated: (end, detail) => this.end(end, detail),
@@ -143,8 +145,8 @@ export class Link {
     }
     const wires = Object.values(this.#wires);
     const isPaused = wires.some(({ peerPausedAt }) => peerPausedAt !== undefined && now - peerPausedAt < PAUSE_MS_MAX);
+    if (isPaused) for (const wire of this.#allWires()) wire.receivedAt = now;
     for (const wire of wires) {
-      if (isPaused) wire.receivedAt = now;
       // Half an interval, so that an early timer does not skip a keep-alive.
       wire.keepAlive(now - times.keepAliveMs / 2);
       if (now - wire.receivedAt > times.silenceMs) {
@@ -159,7 +161,11 @@ export class Link {
 
   /** Reports that this process was stopped or busy for `ms` milliseconds. That time does not count as silence of the peer. */
   addPause(ms: number): void {
-    for (const wire of Object.values(this.#wires)) wire.receivedAt += ms;
+    for (const wire of this.#allWires()) wire.receivedAt += ms;
+  }
+
+  #allWires(): readonly Pick<Wire, "receivedAt">[] {
+    return [...Object.values(this.#wires), ...(this.lanes?.wires ?? [])];
   }
 
   /**

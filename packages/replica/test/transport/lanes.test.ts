@@ -6,7 +6,8 @@ import { advance, useTestClock } from "@quorate/test-kit/clock";
 import { beforeEach, describe, expect, it } from "vitest";
 import { makeKeyPair } from "../../src/crypto/keys.ts";
 import type { Hello } from "../../src/transport/hello.ts";
-import { COPY_BYTES_MAX, LANES_MAX } from "../../src/transport/lanes.ts";
+import { LANES_MAX } from "../../src/transport/lane-limit.ts";
+import { COPY_BYTES_MAX } from "../../src/transport/lanes.ts";
 import { randomNumbers } from "./random-numbers.ts";
 import { closed, framed, greet, rawTls } from "./raw-peer.ts";
 import { rosterOf } from "./rosters.ts";
@@ -56,12 +57,52 @@ it.each([
   expect(dialing.facts().lanesEnded.failed).toBe(0);
 });
 
+describe("a link with all lanes", () => {
+  async function setUp() {
+    const { cluster, dialing, listening } = await openPair(["r2"], ["r1"]);
+    const untilLanes = (count: number) => until(() => [dialing, listening].every((end) => end.facts().lanes === count));
+    await untilLanes(LANES_MAX);
+    return { cluster, dialing, listening, untilLanes };
+  }
+
+  it.each([
+    ["dialing", "observer"],
+    ["listening", "leaving"],
+  ] as const)("has none while the %s end has the role %s, and gets them again as a member", async (side, otherRole) => {
+    const { cluster, dialing, listening, untilLanes } = await setUp();
+    const [changed, other] = side === "dialing" ? [dialing, listening] : [listening, dialing];
+    const setRole = (role: "member" | "observer" | "leaving"): void => {
+      const roster = rosterOf(cluster.keys, other.member);
+      changed.tls.setPeers({ ...rosterOf(cluster.keys, changed.member), role });
+      other.tls.setPeers({ ...roster, peers: roster.peers.map((peer) => ({ ...peer, role })) });
+    };
+    setRole(otherRole);
+    await untilLanes(0);
+    await advance(3_000);
+    expect([dialing.facts().lanesEnded.failed, listening.tls.facts().refused.stale]).toEqual([0, 0]);
+    setRole("member");
+    await untilLanes(LANES_MAX - 1);
+    expect(dialing.facts().links).toBe(1);
+  });
+
+  it("is followed by a link with one lane less when it fails", async () => {
+    const { cluster, dialing, listening, untilLanes } = await setUp();
+    listening.tls.setPeers({ ...rosterOf(cluster.keys, 1), peers: [] });
+    await until(() => !dialing.facts().up);
+    listening.tls.setPeers(rosterOf(cluster.keys, 1));
+    await until(() => dialing.facts().up);
+    await untilLanes(LANES_MAX - 1);
+    await advance(3_000);
+    expect([dialing.facts().links, dialing.facts().lanes]).toEqual([2, LANES_MAX - 1]);
+  });
+});
+
 describe("a member at the listener", () => {
   const LINK = { channel: "blocks", boot: 7, attempt: 1 } as const;
   const LANE: Hello = { ...LINK, lanes: "lane" };
 
-  async function setUp(lanes = ["r1"]) {
-    const cluster = new TlsCluster(2, { ...TUNING, silenceMs: 3_600_000 });
+  async function setUp(lanes = ["r1"], silenceMs = 3_600_000) {
+    const cluster = new TlsCluster(2, { ...TUNING, silenceMs });
     const victim = await open(cluster, 1, lanes);
     const frames: number[][] = [];
     victim.onRawFrame = (bytes) => frames.push([...bytes]);
@@ -103,6 +144,15 @@ describe("a member at the listener", () => {
     victim.tls.setPeers({ ...roster, peers: roster.peers.map((peer) => ({ ...peer, role: "observer" })) });
     await link();
     expect((await dial(LANE)).answer).toEqual({ refused: "stale" });
+  });
+
+  it("keeps its lanes during a pause that it has announced", async () => {
+    const { dial, link, victim } = await setUp(["r1"], TUNING.silenceMs);
+    const blocks = await link();
+    blocks.write(framed(Uint8Array.of(0xff)));
+    await dial(LANE);
+    await advance(2 * TUNING.silenceMs);
+    expect([victim.facts().up, victim.facts().lanes]).toEqual([true, 1]);
   });
 
   it("cannot make a frame arrive twice by giving its copy other bytes", async () => {
