@@ -183,6 +183,7 @@ tests:
     input_series:
       - { series: 'quorate_peer_link_dead{job="quorate", instance="a", peer="b"}', values: "0 1 0 1 1 1 1" }
       - { series: 'quorate_peer_link_dead{job="quorate", instance="a", peer="c"}', values: "0x6" }
+      - { series: 'quorate_peer_link_dead{job="quorate", instance="c", peer="b"}', values: "0 1 0 1 1 1 1" }
     promql_expr_test:
       - { eval_time: 1m, expr: *firing, exp_samples: [] }
       - { eval_time: 4m, expr: *firing, exp_samples: [] }

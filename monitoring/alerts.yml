@@ -51,12 +51,12 @@ groups:
           description: Start the replicas that are down. `quorate explain` also names those that run, but do not vote.
           repair: docs/repair.md#repair
       - alert: QuorateLinkDead
-        expr: quorate_peer_link_dead == 1
+        expr: max by (job, peer) (quorate_peer_link_dead) == 1
         for: 2m
         labels: { severity: warning }
         annotations:
-          summary: "{{ $labels.instance }} has no link to {{ $labels.peer }}, although both run"
-          description: Other members forward their blocks, but both ends tolerate one failure less. Check the network between them.
+          summary: "{{ $labels.peer }} has no link to another member of {{ $labels.job }}, although both run"
+          description: Both ends tolerate one failure less. `quorate explain` names them. Check the network between them.
           repair: docs/repair.md#a-link-is-dead
       - alert: QuorateDiskNearlyFull
         expr: quorate_disk_pressure{level="none"} == 0

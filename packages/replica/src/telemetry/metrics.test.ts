@@ -157,6 +157,14 @@ describe("createMetrics", () => {
     expect(value(await scrape(made), "quorate_voting_weight")).toBe(role === "member" ? STATUS.quorum.voting : 0);
   });
 
+  it("reports both ends of a dead link between two other members", async () => {
+    const made = createMetrics();
+    const status = statusReport({ members: [{}, { deadLinks: ["c"] }, { deadLinks: ["b"] }] });
+    made.watch({ stats: () => undefined, status: () => status, transport: () => undefined, directory: DIRECTORY });
+    const text = await scrape(made);
+    expect(["b", "c"].map((peer) => value(text, `quorate_peer_link_dead{peer="${peer}"}`))).toEqual([1, 1]);
+  });
+
   it("reads the status once per scrape", async () => {
     const made = createMetrics();
     let reads = 0;

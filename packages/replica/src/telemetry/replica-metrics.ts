@@ -331,7 +331,9 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   gauge("undecided_round", "Oldest round with an undecided slot.", (set) => set(status().undecidedRound));
   gauge("decided_slot", "Index of the last decided commit.", (set) => set(status().commitIndex));
   gauge("applied_slot", "Index of the last applied commit.", (set) => set(status().appliedIndex));
-  gauge("backlog_bytes", "Size of the backlog: the decided commits that are not applied yet.", (set) => set(status().backlog.bytes));
+  gauge("backlog_bytes", "Size of the backlog: the decided commits that are not applied yet.", (set) =>
+    set(status().backlog.bytes),
+  );
   gauge("backlog_seconds", "Log time that the backlog spans, or the time to apply it if that is longer.", (set) =>
     set((status().members.find(({ self }) => self)?.backlogMs ?? 0) / 1000),
   );
@@ -403,8 +405,8 @@ export function addStatusMetrics({ counterOf, gauge }: Instruments, status: () =
   );
   peerGauge(
     "peer_link_dead",
-    "1 if other members reach the member, but this replica does not. Its blocks then take a detour.",
-    ({ deadLinks }) => Number(deadLinks.includes(status().replica.name)),
+    "1 if the member has no link to this replica or to another member, although both ends run.",
+    ({ deadLinks }) => Number(deadLinks.length > 0),
   );
   counterOf(
     "peer_detour_blocks_total",
