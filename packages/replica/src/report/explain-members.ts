@@ -108,14 +108,18 @@ function explainBacklogs({ status }: ExplainInput): readonly Diagnostic[] {
     current < quorum.needed
       ? `; the quorum needs it, so writes are slower, and it also delays receipts and each new epoch${seats}`
       : "";
-  return members.filter(isSlow).map(({ backlogMs, name }) => ({
+  // A replica that refuses clients has a diagnostic with the reason for its backlog.
+  const slow = members.filter((member) => isSlow(member) && !(member.self && status.mode !== "normal"));
+  return slow.map(({ backlogMs, name, self }) => ({
     kind: "member-backlog",
     severity: "warning",
     members: [name],
     amount: backlogMs,
     what: `the state of ${name} is ${printDuration(backlogMs)} behind its votes, which delays its own clients${delayed}`,
     rule: "a vote needs only the block log; receipts and a change of the members or of the window need the states of a quorum",
-    todo: `wait, if ${name} was down before; otherwise give it more CPU time or a faster disk, and send its clients to other members`,
+    todo: self
+      ? `wait, if ${name} was down before; otherwise give it more CPU time or a faster disk, and send its clients to other members`
+      : `wait, if ${name} was down before; otherwise run explain on ${name}, and send its clients to other members`,
   }));
 }
 
