@@ -1,5 +1,6 @@
 // The counters stop work that declares no price, and all replicas count the same.
 import { LEVEL_MAX } from "@quorate/core";
+import { rlpText } from "@quorate/evm";
 import { importCounted } from "@quorate/instrument";
 import {
   COMPILED_MAX,
@@ -222,14 +223,17 @@ it.each([
   expect(seen.join("")).toBe(inForce);
 });
 
-it("a transaction of the ledger pays for each item that the library decodes", () => {
+it.each([
+  { items: "100,000 wrong items", raw: rlpText(new Array(100_000).fill(1)) },
+  // No valid items are shorter than the entries of an access list without slots.
+  { items: "12,000 valid items", raw: rlpText([1, 0, 0, 0, "", 0, "", new Array(4000).fill(["a".repeat(20), []])], 1) },
+])("the price of its length covers the counted work to decode a transaction with $items", ({ raw }) => {
   const world = new World();
-  const items = 100_000;
-  const raw = `\xfa${String.fromCharCode(items >> 16, (items >> 8) & 0xff, items & 0xff)}${"\x01".repeat(items)}`;
   const costs: number[] = [];
   world.machine.observer.costRaised = (_, counted) => costs.push(counted);
-  world.all("mallory", [["ETH.SEND", raw]]);
-  expect(costs[0]).toBeGreaterThan(0.9 * items);
+  const [reply] = world.all("mallory", [["ETH.SEND", raw]]);
+  expect(printReply(reply!)).toMatch(/invalid transaction encoding/);
+  expect(costs).toEqual([]);
 });
 
 it("the counters stop a loop of PFCOUNT of a missing key, but do not raise the cost of one call", () => {
