@@ -38,6 +38,14 @@ export const BACKLOG_CANARIES: readonly Canary[] = [
     report: /largest backlog/,
   },
   {
+    name: "copy-at-full-rate",
+    about: "a member that the quorum needs ends its backpressure while it copies a snapshot",
+    scenario: named("replace-after-long-copy"),
+    sabotage: () => replaceGetter(Shortcut.prototype, "weightPerMs", () => 0),
+    verdict: "no-progress",
+    report: /last epoch under load/,
+  },
+  {
     name: "hasty-replacement",
     about: "a new member gets its seat although the quorum of the old members is far behind",
     scenario: named("replace-waits-for-backlog"),

@@ -57,11 +57,15 @@ describe("a shortcut", () => {
     }
   });
 
-  it.each([false, true])("follows another one only if the backlog grows again (urgent: %s)", (isUrgent) => {
+  it("names the speed that the applier had before the copy, for as long as that copy lasts", () => {
     const shortcut = measured();
-    shortcut.left(100_000);
-    const wanted = [100_000, 80_000, 99_000, 101_000].map((weight) => wants(shortcut, 0, weight, { isUrgent }));
-    expect(wanted).toEqual([false, false, false, true]);
+    wants(shortcut, 0, 10_000);
+    expect(shortcut.weightPerMs).toBe(0);
+    copy(shortcut, 0, 0);
+    shortcut.applied(0, 1000);
+    expect(shortcut.weightPerMs).toBeCloseTo(1);
+    shortcut.ended(2000, false);
+    expect(shortcut.weightPerMs).toBe(0);
   });
 
   it("stays wanted during the search, until the backlog takes half as long as the copy", () => {

@@ -3,8 +3,8 @@
 //
 //   applying ──the copy is probably quicker──► wanted ──► copying ──it ends, or turns out slower──► applying
 //
-// Under load, new commits arrive during either way, and the comparison ignores that. But backpressure does not hold them back during a
-// copy, so each copy leaves a new backlog. If that one shrinks by itself, the member applies it, or it might copy without end.
+// Under load, new commits arrive during either way, and backpressure admits them at the same rate. Both ways then take longer by the
+// same factor, so the comparison ignores that.
 import type { Millis } from "@quorate/core";
 
 /** The time of a copy apart from its bytes: the members' offers, and the syncs at its end. */
@@ -24,8 +24,6 @@ const SAVED_MS_MIN: Millis = 10_000;
  */
 const CONFIRMED_MS_MIN: Millis = 2000;
 const CONFIRMING_SLICE_MS_MAX: Millis = 100;
-/** After a shortcut, the backlog must grow by this factor before the next one. */
-const GROWTH_FACTOR = 5 / 4;
 /** After a copy, the member applies commits for this multiple of its time, because a copy also takes the time of its sources. */
 const PAUSE_FACTOR = 2;
 /** One failed copy raises the expected time by at most this factor, so that a silent source does not rule out all later copies. */
@@ -69,13 +67,16 @@ export class Shortcut {
   #hasFailed = false;
   /** The work on commits since a shortcut has begun to promise `SAVED_MS_MIN`. */
   #confirmedMs: Millis = 0;
-  /** The least weight of the backlog since the last shortcut. */
-  #leastWeight = 0;
   /** The inputs of the last decision for a shortcut; undefined while none is wanted. */
   #reason: ShortcutInputs | undefined;
 
   get isWanted(): boolean {
     return this.#reason !== undefined;
+  }
+
+  /** The speed that the applier had when the copy of a shortcut began; 0 without such a copy. */
+  get weightPerMs(): number {
+    return this.#copy === undefined ? 0 : this.#reason!.weight / this.#copy.applyMs;
   }
 
   /** Records that the applier has needed this time, including its waits for the disk, for commits of this weight. */
@@ -86,14 +87,8 @@ export class Shortcut {
     if (weight > 0) this.#confirmedMs += Math.min(ms, CONFIRMING_SLICE_MS_MAX);
   }
 
-  /** Records the weight of the backlog that a snapshot has left. */
-  left(weight: number): void {
-    this.#leastWeight = weight;
-  }
-
   /** Decides whether a shortcut is wanted. `inputs` is undefined if the backlog is short. During the copy, `copied` decides. */
   decide(now: Millis, inputs: ShortcutInputs | undefined): void {
-    if (inputs !== undefined) this.#leastWeight = Math.min(this.#leastWeight, inputs.weight);
     if (inputs === undefined || this.#savedMs(inputs) <= SAVED_MS_MIN) this.#confirmedMs = 0;
     if (this.#copy === undefined) this.#reason = inputs !== undefined && this.#pays(now, inputs) ? inputs : undefined;
   }
@@ -130,7 +125,6 @@ export class Shortcut {
     if (this.isWanted) return this.applyMsOf(weight) > this.#copyMsOf(stateBytes) / 2;
     // No commit is applied during a copy. So copies that fail must leave time for the backlog, however long it is.
     if (!hasSource || (now < this.#pausesUntil && (this.#hasFailed || !isUrgent))) return false;
-    if (weight < GROWTH_FACTOR * this.#leastWeight) return false;
     return hasClients && !isUrgent ? this.#confirmedMs >= CONFIRMED_MS_MIN : this.#savedMs(inputs) > 0;
   }
 

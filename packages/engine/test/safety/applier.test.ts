@@ -60,7 +60,7 @@ function openApplier(machine: Machine, { commitMs = 0, roomBytes = Number.POSITI
   const clock = { idleMs: 0, now: (): number => clock.idleMs + commitMs * machine.index };
   const ports = {
     ...{ machine, loop: clock, roomBytes: () => roomBytes, applied: vi.fn(), discarded: vi.fn() },
-    shortcut: { applied: vi.fn() },
+    shortcut: { applied: vi.fn(), weightPerMs: 0 },
     vouchers: { mayApply: () => machine.wait !== "vouchers" },
     lacksAnswers: () => machine.wait === "lost-disk",
     isReplacingState: () => machine.wait === "snapshot",
@@ -178,6 +178,25 @@ describe("a member with thousands of commits to apply", () => {
     }
     expect(made / machine.index).toBeCloseTo(2 / 3, 2);
     expect(backlog.commits.length).toBeLessThan(COMMITS);
+  });
+
+  it("keeps that pace while it copies a shortcut, and ends it with the copy", () => {
+    const { backlog, backpressure, clock, derive, machine, ports, run } = openBehind();
+    machine.wait = "snapshot";
+    ports.shortcut.weightPerMs = backlog.commits[0]!.weight / 10;
+    run();
+    for (let made = 0; made < 100; made++) {
+      backpressure.madeBlock(clock.now());
+      derive(1);
+      clock.idleMs = backpressure.allowedAt;
+      run();
+    }
+    expect([machine.index, Math.round(clock.now())]).toEqual([0, 1500]);
+    machine.wait = "log-replay";
+    run();
+    backpressure.madeBlock(clock.now());
+    derive(1);
+    expect(backpressure.allowedAt).toBe(clock.now() + 250);
   });
 
   it("rests after a slice only while a busy quorum needs it, and while it has credit", () => {

@@ -24,16 +24,17 @@ const noteLargest = (run: ScenarioRun, name: string, value: number): void =>
   run.note(name, Math.max(value, run.notes.get(name) ?? 0));
 
 /** Writes through a quick member, and notes the longest time between two replies, and the writes before and after the death. */
-function write(run: ScenarioRun, repliedAt: Millis): void {
+function write(run: ScenarioRun, repliedAt: Millis, keys = 1, count = 0): void {
   // The first writes of a new epoch show the pause before it.
   const { epoch } = run.world.replicas[WRITER]!.machine.membership;
-  if (run.now >= run.scenario.chaosMs[0] || (epoch > 0 && run.world.replicas[WRITER]!.runtime!.status().round > 100))
-    return;
-  run.submit(WRITER, ["SET", "large", VALUE + run.clients.unique()], () => {
+  if (run.now >= run.scenario.chaosMs[0]) return;
+  run.note("last epoch under load", epoch);
+  if (epoch > 0 && run.world.replicas[WRITER]!.runtime!.status().round > 100) return;
+  run.submit(WRITER, ["SET", `large ${count % keys}`, VALUE + run.clients.unique()], () => {
     const period = run.now < run.clientsAt + DEATH_MS ? "writes before" : "writes afterwards";
     run.note(period, (run.notes.get(period) ?? 0) + 1);
     noteLargest(run, "longest pause", run.now - repliedAt);
-    write(run, run.now);
+    write(run, run.now, keys, count + 1);
   });
 }
 
@@ -111,6 +112,29 @@ const shortcut: Scenario = {
   ],
 };
 
+const replacement = (change: "replace" | "spare"): readonly TimedFault[] => [
+  { ...DEATH, at: 1_700 },
+  { at: 1_800, fault: { verb: "change", change, member: 0 } },
+];
+
+const waitForBacklog = (change: "replace" | "spare"): Scenario => ({
+  ...slowSpare,
+  name: `${change}-waits-for-backlog`,
+  about: "a new member gets the seat of a dead one only when the slow member can sign the last state within seconds",
+  spares: 1,
+  faults: [slowdown(COMMIT_MS), ...replacement(change)],
+  ending: { fates: [{ member: 0, fate: "down" }] },
+  chaosMs: [2 * END_MS, 2 * END_MS],
+  check: (run) => [
+    ...expectEvents(run, "change-delayed", 1),
+    ...expectEvents(run, "epoch-started", 3),
+    ...expectNote(run, "longest pause", { most: 3_000 }),
+    ...expectNote(run, "last epoch under load", { least: 1 }),
+  ],
+});
+
+const replace = waitForBacklog("replace");
+
 export const SLOW_MEMBERS: readonly Scenario[] = [
   slowSpare,
   { ...slowSpare, name: "slow-spare-byzantine", stakes: equalStakes(4), fault: { crash: 0, byzantine: 1 } },
@@ -143,25 +167,16 @@ export const SLOW_MEMBERS: readonly Scenario[] = [
       ...expectNote(run, "reported as not voting", { least: 1 }),
     ],
   },
-  ...(["replace", "spare"] as const).map(
-    (change): Scenario => ({
-      ...slowSpare,
-      name: `${change}-waits-for-backlog`,
-      about:
-        "a new member gets the seat of a dead one only when the slow member can sign the last state within seconds",
-      spares: 1,
-      faults: [
-        slowdown(COMMIT_MS),
-        { ...DEATH, at: 1_700 },
-        { at: 1_800, fault: { verb: "change", change, member: 0 } },
-      ],
-      ending: { fates: [{ member: 0, fate: "down" }] },
-      chaosMs: [2 * END_MS, 2 * END_MS],
-      check: (run) => [
-        ...expectEvents(run, "change-delayed", 1),
-        ...expectEvents(run, "epoch-started", 3),
-        ...expectNote(run, "longest pause", { most: 3_000 }),
-      ],
-    }),
-  ),
+  replace,
+  waitForBacklog("spare"),
+  {
+    ...replace,
+    name: "replace-after-long-copy",
+    about: "a dead member is replaced under load, although a shortcut of the slow member takes seconds",
+    tuning: { ...TUNING, chunkBytes: 2048, snapshotBytesPerSecond: 35_000 },
+    faults: [slowdown(4 * COMMIT_MS), ...replacement("replace")],
+    chaosMs: [3 * END_MS, 3 * END_MS],
+    script: (run) => run.after(200, () => write(run, run.now, 30)),
+    check: (run) => [...replace.check!(run), ...expectEvents(run, "shortcut-taken", 1)],
+  },
 ];
