@@ -37,6 +37,21 @@ export const BACKLOG_CANARIES: readonly Canary[] = [
     verdict: "no-progress",
     report: /largest backlog/,
   },
+  ...["stall", "cut"].map(
+    (cause): Canary => ({
+      name: `shortcut-after-${cause}`,
+      about: "a member with clients copies a snapshot that saves little time",
+      scenario: named(`${cause}-without-shortcut`),
+      sabotage() {
+        const { decide } = Shortcut.prototype;
+        replace(Shortcut.prototype, "decide", function (this: Shortcut, now, inputs) {
+          decide.call(this, now, inputs && { ...inputs, hasClients: false });
+        });
+      },
+      verdict: "no-progress",
+      report: /shortcut-wanted/,
+    }),
+  ),
   {
     name: "copy-at-full-rate",
     about: "a member that the quorum needs ends its backpressure while it copies a snapshot",

@@ -4,7 +4,7 @@ import type { TimedFault } from "../../fault/fault.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
 import { defineScenario, equalStakes, type Scenario, type Violation } from "../scenario.ts";
-import { expectEvents, expectNote } from "./expect.ts";
+import { expectEvents, expectNote, keepWriting } from "./expect.ts";
 
 const SLOW = 2;
 const WRITER = 1;
@@ -112,6 +112,35 @@ const shortcut: Scenario = {
   ],
 };
 
+const stall = defineScenario({
+  name: "stall-without-shortcut",
+  about: "a quick member applies its backlog after one commit has stalled, and so keeps its clients",
+  delays: { kind: "constant", ms: 3 },
+  noticeMs: [20, 50],
+  commitMs: [3, 3, 3],
+  workload: { ...DEFAULT_WORKLOAD, clients: 1, thinkMs: 1_000 },
+  faults: [
+    {
+      at: 500,
+      fault: { verb: "slow", member: SLOW, factor: 1, iterationMs: 0, syncMs: 0, commitMs: 2_500, forMs: 12 },
+    },
+  ],
+  chaosMs: [4_500, 4_500],
+  script: (run) => run.after(200, () => keepWriting(run, [0, WRITER, SLOW])),
+  check: (run) => expectEvents(run, "shortcut-wanted", 0, 0),
+});
+
+const cut: Scenario = {
+  ...stall,
+  name: "cut-without-shortcut",
+  about: "a quick member applies its backlog after it was cut off for seconds, although none of its commands waits",
+  faults: [
+    { at: 500, fault: { verb: "partition", groups: [[0, WRITER], [SLOW]] } },
+    { at: 3_500, fault: { verb: "heal" } },
+  ],
+  script: (run) => run.after(200, () => keepWriting(run, [0, WRITER])),
+};
+
 const replacement = (change: "replace" | "spare"): readonly TimedFault[] => [
   { ...DEATH, at: 1_700 },
   { at: 1_800, fault: { verb: "change", change, member: 0 } },
@@ -167,6 +196,8 @@ export const SLOW_MEMBERS: readonly Scenario[] = [
       ...expectNote(run, "reported as not voting", { least: 1 }),
     ],
   },
+  stall,
+  cut,
   replace,
   waitForBacklog("spare"),
   {
