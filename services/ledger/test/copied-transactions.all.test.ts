@@ -9,7 +9,7 @@ import { ledgerOf, Wallet } from "./wallet.ts";
 
 const SCRIPT = "return redis.call('ETH.' .. 'SEND', ARGV[1])";
 
-async function startWithholding(services: object) {
+async function startWithholding(services: Record<string, unknown>) {
   const cluster = await startCluster({ replicas: 4, byzantine: 1, durability: "memory", http: {}, services });
   const submit = (...words: string[]) =>
     new Promise((answer) =>
