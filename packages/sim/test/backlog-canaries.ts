@@ -37,6 +37,29 @@ export const BACKLOG_CANARIES: readonly Canary[] = [
     verdict: "no-progress",
     report: /largest backlog/,
   },
+  ...["stall", "cut"].map(
+    (cause): Canary => ({
+      name: `shortcut-after-${cause}`,
+      about: "a member with clients copies a snapshot that saves little time",
+      scenario: named(`${cause}-without-shortcut`),
+      sabotage() {
+        const { decide } = Shortcut.prototype;
+        replace(Shortcut.prototype, "decide", function (this: Shortcut, now, inputs) {
+          decide.call(this, now, inputs && { ...inputs, hasClients: false });
+        });
+      },
+      verdict: "no-progress",
+      report: /shortcut-wanted/,
+    }),
+  ),
+  {
+    name: "copy-at-full-rate",
+    about: "a member that the quorum needs ends its backpressure while it copies a snapshot",
+    scenario: named("replace-after-long-copy"),
+    sabotage: () => replaceGetter(Shortcut.prototype, "weightPerMs", () => 0),
+    verdict: "no-progress",
+    report: /last epoch under load/,
+  },
   {
     name: "hasty-replacement",
     about: "a new member gets its seat although the quorum of the old members is far behind",
