@@ -72,10 +72,9 @@ export const REST = [
   "packages/console/test/browser/site.",
   "packages/console/test/browser/stake.",
   "packages/console/test/browser/votes.",
-  // Packages, a store of backups, and the test of the simulator's own checkers.
+  // A store of backups, and the test of the simulator's own checkers.
   "packages/node/test/deploy/s3.",
   "packages/sim/test/canaries.",
-  "scripts/pack.",
   // Third-party programs.
   "packages/node/test/deploy/proxies.",
   "scripts/pack-lint.",
