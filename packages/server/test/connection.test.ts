@@ -214,12 +214,12 @@ describe("Connection", () => {
 
   it("wakes its server when a command with others behind it begins to wait for a key", async () => {
     const manual = new ManualReplica(createSoloReplica());
-    const onRested = vi.fn();
-    const { connection, send } = connect(manual.replica, { onRested });
+    const onPauseEnd = vi.fn();
+    const { connection, send } = connect(manual.replica, { onPauseEnd });
     connect(manual.replica).send("SET other 1");
     send("BLMOVE jobs done LEFT LEFT 0", "GET a");
     manual.settle(manual.open[1]!, { kind: "reply", reply: NULL, index: 1, block: undefined });
-    await waitUntil(() => onRested.mock.calls.length > 0);
+    await waitUntil(() => onPauseEnd.mock.calls.length > 0);
     expect(connection.pendingCount).toBe(2);
     connection.close();
   });

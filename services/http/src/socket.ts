@@ -78,7 +78,7 @@ export class ClientSocket {
       limits: PENDING,
       deadlineMs: server.limits.deadlineMs,
       onBroken: () => this.#closeBroken(),
-      onRested: () => this.#process(),
+      onPauseEnd: () => this.#process(),
       onDefect: (error) => this.#fail(error),
     });
     this.#connection.signedIn = signIn;

@@ -54,7 +54,7 @@ export interface ConnectionOptions {
    * Called when the connection has stopped pausing for an overloaded replica or for its turn, so that the server can resume reading
    * from the client.
    */
-  readonly onRested?: () => void;
+  readonly onPauseEnd?: () => void;
   /** Called for an unexpected exception. The request has failed, and the replica continues. */
   readonly onDefect?: (error: unknown) => void;
   /**
@@ -91,14 +91,14 @@ export class Connection {
 
   constructor(options: ConnectionOptions) {
     const { replica, access, audit, limits = DEFAULT_CONNECTION_LIMITS, deadlineMs = DEFAULT_DEADLINE_MS } = options;
-    const { client, onBroken, onDefect = ignore, onRested = ignore } = options;
+    const { client, onBroken, onDefect = ignore, onPauseEnd = ignore } = options;
     this.#replica = replica;
     this.#access = access;
     this.client = this.#gated = client;
     this.#limits = limits;
     this.#audit = audit;
     const start = (entry: Entry): void => this.#start(entry);
-    const pipeline = new Pipeline({ replica, deadlineMs, settings: this, start, onBroken, onDefect, onRested });
+    const pipeline = new Pipeline({ replica, deadlineMs, settings: this, start, onBroken, onDefect, onPauseEnd });
     this.#pipeline = pipeline;
     pipeline.handlers = replica.connections.handlerFactories.map((create) =>
       create({ access, connection: this, pipeline }),
@@ -222,7 +222,7 @@ export class Connection {
    * overloaded.
    */
   get isFull(): boolean {
-    if (this.#pipeline.isResting || this.#crowdsWith(CROWDED_PENDING_MAX)) return true;
+    if (this.#pipeline.isPaused || this.#crowdsWith(CROWDED_PENDING_MAX)) return true;
     return this.pendingCount >= this.#limits.pendingMax || this.pendingBytes >= this.#limits.pendingBytesMax;
   }
 
@@ -231,12 +231,12 @@ export class Connection {
    * commands must be at most half of their limits, so that reading does not stop and start with every command.
    */
   get hasRoom(): boolean {
-    if (this.#pipeline.isResting || this.#crowdsWith(CROWDED_PENDING_MAX / 2)) return false;
+    if (this.#pipeline.isPaused || this.#crowdsWith(CROWDED_PENDING_MAX / 2)) return false;
     return this.pendingCount * 2 <= this.#limits.pendingMax && this.pendingBytes * 2 <= this.#limits.pendingBytesMax;
   }
 
   /**
-   * Whether the gate has time for another request of this connection. If not, `onRested` is called in the client's next turn. A server
+   * Whether the gate has time for another request of this connection. If not, `onPauseEnd` is called in the client's next turn. A server
    * asks that before it parses a request that has waited in the server's own buffer.
    */
   hasTime(): boolean {

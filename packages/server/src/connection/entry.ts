@@ -144,10 +144,10 @@ export class Entry implements PendingCommand {
    * Whether a failure of this write may have let later writes of the connection overtake it.
    * - `kept`: no write has overtaken it.
    * - `suspect`: the write was refused for a temporary reason, so later writes may have been accepted.
-   * - `judging`: the connection waits for one turn of the event loop to see whether the later writes were refused as well.
+   * - `checking`: the connection waits for one turn of the event loop to see whether the later writes were refused as well.
    * - `broken`: later writes may be applied without this one. If there are such writes, the connection closes.
    */
-  order: "kept" | "suspect" | "judging" | "broken" = "kept";
+  order: "kept" | "suspect" | "checking" | "broken" = "kept";
   onReply: ((reply: Reply) => void) | undefined;
   onEnd: (() => void) | undefined;
 

@@ -62,7 +62,7 @@ export interface HandlerPipeline {
   /** Counts memory that the handler has moved into a command, such as the queued commands of a transaction. */
   enlarge(pending: PendingCommand, bytes: number): void;
   /** Runs a linearizable read as the system, for a command that waits. The read is refused if that command has ended by then. */
-  readAside(pending: PendingCommand, words: Words, receive: (outcome: Outcome) => void): void;
+  readFor(pending: PendingCommand, words: Words, receive: (outcome: Outcome) => void): void;
   /** Keeps later commands from starting until this command has its answer. */
   holdLater(pending: PendingCommand): void;
   /** Calls `start` when all earlier commands are answered. Later commands do not start until then. */

@@ -9,12 +9,11 @@
 // - No read overtakes an earlier command by a faster path, because it could see an older state than that command.
 // - An answer that has waited takes a turn at the gate. So do a stale read, and a command that starts behind an unanswered one. Any
 //   other command starts in the turn of its request, or in that of the previous answer.
-// - A reply that waits counts as memory of the client. A command that stays in the replica after its answer counts in `abandoned.ts`.
-// - A command without a reply in time gets an error that says whether it may have been applied. That time excludes large
-//   commands, and a backlog with which the replica makes progress.
-// - If it is unknown whether a command was applied, and later ones were already submitted, the connection closes after the error.
+// - A command without a reply in time gets an error that says whether it may have been applied (`time-outs.ts`).
+// - If it is unknown whether a command was applied, and later ones were already submitted, the connection closes after the error
+//   (`write-order.ts`).
+// - Replies that wait (`held-replies.ts`) and commands that stay in the replica after their answer (`in-flight.ts`) count as memory.
 
-import { performance } from "node:perf_hooks";
 import type { BlockRef, CommitIndex } from "@quorate/core";
 import {
   accessErrors,
@@ -24,7 +23,6 @@ import {
   heldBytes,
   isRejected,
   isTenant,
-  NULL,
   payloadBytes,
   type Reply,
   replyBytes,
@@ -46,36 +44,21 @@ import {
   WAS_FROZEN,
 } from "./errors.ts";
 import type { ConnectionHandler, HandlerPipeline } from "./extension.ts";
+import { holdReply, mayAwaitTurn, takeReply } from "./held-replies.ts";
+import { InFlight, PENDING_BYTES } from "./in-flight.ts";
+import { OverloadPause } from "./overload-pause.ts";
 import { EntryQueue } from "./queue.ts";
 import type { SharedByConnections } from "./shared.ts";
-
-/**
- * The first pause in reading a connection's commands when the replica is overloaded. The pause doubles while the overload lasts,
- * up to `REST_MS_MAX`.
- */
-const REST_MS_MIN = 20;
-const REST_MS_MAX = 1000;
+import { TimeOuts } from "./time-outs.ts";
+import { checkOrder } from "./write-order.ts";
 
 /**
  * How long after its client's time-out a command may still be applied. The margin is needed because the members' clocks differ,
  * and committing a command takes time.
  */
 const GRACE_MS = 5000;
-/**
- * The time by which the time-out of a large command is extended for each block that it fills. A command that is too large for one
- * block goes into the log in parts.
- */
-const BLOCK_MS = 1000;
-/** The measured memory of the objects and callbacks with which a command waits in a replica, in addition to its words. */
-const PENDING_BYTES = 640;
-/**
- * The part of the account that replies may take while they wait for turns. Commits and reads can make replies faster than a busy
- * gate delivers them, so without this limit a client would be closed although it reads at once. The excess is delivered in the time
- * of the commit or the read that has made it.
- */
-const WAITING_REPLIES_SHARE = 1 / 8;
-/** The measured memory of a closed connection that a read of `readAside` keeps alive. */
-const ASIDE_BYTES = 4096;
+/** The measured memory of a closed connection that a read of `readFor` keeps alive. */
+const CLOSED_CONNECTION_BYTES = 4096;
 
 /**
  * The state of a connection's pipeline, which determines whether the next command may start. It may only in the state `open`. In
@@ -108,7 +91,8 @@ export interface PipelineOptions {
    * the command no longer has to wait for earlier ones.
    */
   start(entry: Entry): void;
-  onRested(): void;
+  /** Called when `isPaused` may have become false. */
+  readonly onPauseEnd: () => void;
   onDefect(error: unknown): void;
   onBroken(reason: string): void;
 }
@@ -136,24 +120,12 @@ export class Pipeline implements HandlerPipeline {
   #closing: AbortController | undefined;
   readonly #turns = new ConnectionTurns(() => {
     this.#turn();
-    this.#options.onRested();
+    this.#options.onPauseEnd();
   });
   #state = OPEN;
-  /**
-   * The number of this connection's unfinished tasks, such as stale reads, in the `WorkQueue` that all connections share. No
-   * command starts while it is above 0.
-   */
-  #tasks = 0;
-  /** The number of commands whose outcome the replica has yet to report, including those that are answered. */
-  #dueOutcomes = 0;
-  /** The memory of the commands that were unanswered when the connection closed, while a task or the replica may keep them. */
-  #remains: { readonly user: string; readonly bytes: number } | undefined;
-  #openReads = 0;
-  #openWrites = 0;
-  #openLoggedReads = 0;
-  #timer: NodeJS.Timeout | undefined;
-  #resting: NodeJS.Timeout | undefined;
-  #restMs = REST_MS_MIN;
+  readonly #inFlight: InFlight;
+  readonly #timeOuts: TimeOuts;
+  readonly #overloadPause: OverloadPause;
   #isTurning = false;
   /** The last command that the running `#turn` may answer without a turn at the gate, for example because it has just had one. */
   #admitted: Entry | undefined;
@@ -162,17 +134,20 @@ export class Pipeline implements HandlerPipeline {
     this.#options = options;
     this.#replica = options.replica;
     this.#shared = options.replica.connections;
+    this.#inFlight = new InFlight(this.#shared);
+    this.#timeOuts = new TimeOuts(this.#replica, this.queue, options.deadlineMs, (entries) => this.#expire(entries));
+    this.#overloadPause = new OverloadPause(options.onPauseEnd);
   }
 
   /**
    * Whether the server should pause reading from this connection, because the replica is too busy for further commands.
-   * `onRested` is called when the pause ends.
+   * `onPauseEnd` is called when the pause ends.
    */
-  get isResting(): boolean {
-    return this.#resting !== undefined || this.#tasks > 0 || this.#turns.isWaiting;
+  get isPaused(): boolean {
+    return this.#overloadPause.isActive || this.#inFlight.hasTasks || this.#turns.isWaiting;
   }
 
-  /** Whether the gate has time for a step of this connection. If not, the connection rests until its next turn. */
+  /** Whether the gate has time for a step of this connection. If not, the connection pauses until its next turn. */
   hasTime(bytes?: number): boolean {
     return this.#turns.mayProceed(this.#options.settings.client, bytes);
   }
@@ -192,7 +167,8 @@ export class Pipeline implements HandlerPipeline {
 
   /** Whether an unanswered command is in the replica. */
   get awaitsReplica(): boolean {
-    return this.#openReads + this.#openWrites + this.#openLoggedReads > 0;
+    const inFlight = this.#inFlight;
+    return inFlight.hasBarrierReads || inFlight.hasLoggedReads || inFlight.hasWrites;
   }
 
   get #hasAbandonedTooMuch(): boolean {
@@ -218,13 +194,10 @@ export class Pipeline implements HandlerPipeline {
   close(): void {
     if (this.isClosed) return;
     this.isClosed = true;
-    if (this.#dueOutcomes > 0 || this.#tasks > 0) {
-      this.#remains = { user: this.#options.settings.actor, bytes: this.heldBytes };
-      this.#shared.abandoned.add(this.#remains.user, this.#remains.bytes);
-    }
+    this.#inFlight.abandonAll(this.#options.settings.actor, this.heldBytes);
     this.#closing?.abort();
-    clearTimeout(this.#timer);
-    clearTimeout(this.#resting);
+    this.#timeOuts.close();
+    this.#overloadPause.close();
     for (const entry of this.queue.empty()) {
       if (entry.reply === undefined) this.#settleUnanswered(entry, "the connection ended");
       entry.answer(this.#takeReply(entry), entry.ending, entry.index);
@@ -232,9 +205,7 @@ export class Pipeline implements HandlerPipeline {
   }
 
   startDeadline(entry: Entry): void {
-    const { deadlineMs } = this.#options;
-    entry.dueAt = performance.now() + deadlineMs;
-    this.#timer ??= setTimeout(() => this.#expire(), deadlineMs).unref();
+    this.#timeOuts.start(entry);
   }
 
   answer(entry: Entry, reply: Reply): void {
@@ -252,18 +223,11 @@ export class Pipeline implements HandlerPipeline {
     entry.writes = session !== undefined || ordering !== undefined || command.flags.includes("write");
     const refused = (entry.writes ? writeRefusal : undefined) ?? spaceRefusal(this.#replica, command, entry.words);
     if (refused !== undefined) this.refuse(entry, refused);
-    else if (entry.writes || this.#openWrites > 0 || (!stale && this.#handlersWrite && this.#mayLog(entry)))
-      this.#submitBehindReads(entry, command);
-    else if (stale ? this.queue.head !== entry : this.#openLoggedReads > 0) this.#readBehindAll(entry, command);
-    else if (this.#hasAbandonedTooMuch && (!stale || this.#shared.work.isBehind)) this.#receive(entry, OVERLOADED);
+    else if (this.#needsLog(entry, stale)) this.#submitBehindReads(entry, command);
+    else if (this.#couldOvertake(entry, stale)) this.#readBehindAll(entry, command);
+    else if (this.#hasAbandonedTooMuch && this.#wouldWait(stale)) this.#receive(entry, OVERLOADED);
     else if (stale) this.#readStale(entry);
-    else {
-      entry.way = "barrier";
-      this.#openReads++;
-      this.#expectOutcome(entry);
-      const receive = (outcome: Outcome): void => this.#receiveRead(entry, outcome);
-      this.#replica.read(this.#located(entry.words), receive, entry.user, entry.options.origin ?? this);
-    }
+    else this.#readBehindBarrier(entry);
   }
 
   enlarge(entry: Entry, bytes: number): void {
@@ -271,7 +235,7 @@ export class Pipeline implements HandlerPipeline {
     this.queue.bytes += bytes;
   }
 
-  readAside(entry: Entry, words: Words, receive: (outcome: Outcome) => void): void {
+  readFor(entry: Entry, words: Words, receive: (outcome: Outcome) => void): void {
     if (this.#hasAbandonedTooMuch) {
       receive(OVERLOADED);
       return;
@@ -279,7 +243,7 @@ export class Pipeline implements HandlerPipeline {
     // The read can outlive its command, so it counts as abandoned from the start.
     const { abandoned } = this.#shared;
     const { actor } = this.#options.settings;
-    const bytes = heldBytes(words) + entry.bytes + ASIDE_BYTES;
+    const bytes = heldBytes(words) + entry.bytes + CLOSED_CONNECTION_BYTES;
     abandoned.add(actor, bytes);
     const answer = (outcome: Outcome): void => {
       abandoned.add(actor, -bytes);
@@ -302,8 +266,8 @@ export class Pipeline implements HandlerPipeline {
 
   suspend(entry: Entry): void {
     // A connection that has paused for the outcome of this command gets no answer that would wake it.
-    if (entry.way !== "none" && this.queue.count > 1) queueMicrotask(() => this.#options.onRested());
-    this.#countAnswered(entry);
+    if (entry.way !== "none" && this.queue.count > 1) queueMicrotask(() => this.#options.onPauseEnd());
+    this.#inFlight.end(entry);
     entry.way = "none";
     entry.dueAt = Infinity;
   }
@@ -322,7 +286,7 @@ export class Pipeline implements HandlerPipeline {
   }
 
   keep(entry: Entry, part: Reply): void {
-    if (entry.reply === undefined) this.#hold(entry, part);
+    if (entry.reply === undefined && !this.isClosed) holdReply(entry, part, this.#options.settings.client);
   }
 
   /**
@@ -384,7 +348,7 @@ export class Pipeline implements HandlerPipeline {
   }
 
   #advance(): boolean {
-    if (this.#tasks > 0) return false;
+    if (this.#inFlight.hasTasks) return false;
     const state = this.#state;
     if (state.kind === "open") {
       if (this.queue.hasFollower && !this.hasTime()) return false;
@@ -393,10 +357,30 @@ export class Pipeline implements HandlerPipeline {
       return entry !== undefined;
     }
     if (state.kind === "holding") return false;
-    if (state.kind === "behind-reads" ? this.#openReads > 0 : this.queue.head !== state.entry) return false;
+    if (state.kind === "behind-reads" && this.#inFlight.hasBarrierReads) return false;
+    if (state.kind === "behind-all" && this.queue.head !== state.entry) return false;
     this.#state = OPEN;
     state.proceed();
     return true;
+  }
+
+  /** Whether a command must go through the log: a write, or a read that must see a write which is still open. */
+  #needsLog(entry: Entry, isStale: boolean): boolean {
+    if (entry.writes || this.#inFlight.hasWrites) return true;
+    return !isStale && this.#handlersWrite && this.#mayLog(entry);
+  }
+
+  /**
+   * Whether a read could see an older state than an earlier command, because its path is faster. A stale read is faster than any
+   * other command, and a read behind a barrier is faster than one in the log.
+   */
+  #couldOvertake(entry: Entry, isStale: boolean): boolean {
+    return isStale ? this.queue.head !== entry : this.#inFlight.hasLoggedReads;
+  }
+
+  /** Whether a read would stay in the replica for a while. Only a stale read can have its reply at once. */
+  #wouldWait(isStale: boolean): boolean {
+    return !isStale || this.#shared.work.isBehind;
   }
 
   get #handlersWrite(): boolean {
@@ -412,6 +396,13 @@ export class Pipeline implements HandlerPipeline {
    */
   #mayLog({ options, user }: Entry): boolean {
     return options.clientSignature === undefined && speaksFor(this.#replica, user);
+  }
+
+  #readBehindBarrier(entry: Entry): void {
+    this.#inFlight.open(entry, "barrier");
+    this.#inFlight.expectOutcome(entry);
+    const receive = (outcome: Outcome): void => this.#receiveRead(entry, outcome);
+    this.#replica.read(this.#located(entry.words), receive, entry.user, entry.options.origin ?? this);
   }
 
   #readStale(entry: Entry): void {
@@ -444,7 +435,7 @@ export class Pipeline implements HandlerPipeline {
   }
 
   #submitBehindReads(entry: Entry, command: TableEntry): void {
-    if (this.#openReads === 0) {
+    if (!this.#inFlight.hasBarrierReads) {
       this.#submit(entry, command);
       return;
     }
@@ -465,9 +456,7 @@ export class Pipeline implements HandlerPipeline {
       return;
     }
     const { ordering, session = ordering?.numbering(), clientSignature, notAfter } = entry.options;
-    entry.way = "log";
-    if (entry.writes) this.#countWrite(1);
-    else this.#openLoggedReads++;
+    this.#inFlight.open(entry, "log");
     // The command has taken its place in its session, so that later ones cannot be applied without it.
     if (this.#hasAbandonedTooMuch) {
       this.#receive(entry, OVERLOADED);
@@ -476,10 +465,8 @@ export class Pipeline implements HandlerPipeline {
     // A large command goes into the log in parts. The next command must not overtake it.
     const blocks = payloadBytes(entry.words) / this.#replica.genesis.limits.payloadBytesMax;
     if (blocks > 0.5 || entry.options.holdsLater === true) this.holdLater(entry);
-    const partsMs = Math.min(PAUSE_MS_MAX, BLOCK_MS * Math.floor(blocks));
-    entry.dueAt += partsMs;
-    entry.partsMs = partsMs;
-    this.#expectOutcome(entry);
+    const timeOutMs = this.#timeOuts.extend(entry, blocks);
+    this.#inFlight.expectOutcome(entry);
     (this.#options.settings.hasKeyUser ? this.#shared.signedCommands : this.#replica).submit(
       {
         // A signature covers the words. The machine selects the database of a tenant by itself.
@@ -489,10 +476,10 @@ export class Pipeline implements HandlerPipeline {
             : this.#located(entry.words),
         user: entry.user,
         stamp: entry.stamp,
-        notAfter: notAfter ?? this.#replica.now() + this.#options.deadlineMs + partsMs + GRACE_MS,
+        notAfter: notAfter ?? this.#replica.now() + timeOutMs + GRACE_MS,
         origin: this,
         connection: this.#options.settings.client,
-        waitMsMax: (this.#options.deadlineMs + partsMs) / 2,
+        waitMsMax: timeOutMs / 2,
         request: entry,
         mayRide: true,
         pauseMsMax: notAfter === undefined ? PAUSE_MS_MAX : 0,
@@ -522,15 +509,14 @@ export class Pipeline implements HandlerPipeline {
         return { done: true, value: undefined };
       }
       if (steps.length > 0) return { done: false, value: undefined };
-      this.#tasks--;
-      this.#releaseRemains();
+      this.#inFlight.endTask();
       if (isLate) {
         this.#turn();
-        this.#options.onRested();
+        this.#options.onPauseEnd();
       }
       return { done: true, value: undefined };
     };
-    this.#tasks++;
+    this.#inFlight.startTask();
     this.#shared.work.add({ next }, { user });
     isLate = true;
   }
@@ -545,36 +531,15 @@ export class Pipeline implements HandlerPipeline {
     this.#receive(entry, isOutdated ? { ...outcome, reply: accessErrors.signInOutdated.reply() } : outcome);
   }
 
-  #expectOutcome(entry: Entry): void {
-    entry.isDue = true;
-    this.#dueOutcomes++;
-    this.#shared.dueOutcomes++;
-  }
-
-  #countOutcome(entry: Entry): void {
-    if (entry.abandonedBy !== undefined) this.#shared.abandoned.add(entry.abandonedBy, -entry.bytes - PENDING_BYTES);
-    entry.abandonedBy = undefined;
-    entry.isDue = false;
-    this.#dueOutcomes--;
-    this.#shared.dueOutcomes--;
-    this.#releaseRemains();
-  }
-
-  #releaseRemains(): void {
-    if (this.#remains === undefined || this.#dueOutcomes > 0 || this.#tasks > 0) return;
-    this.#shared.abandoned.add(this.#remains.user, -this.#remains.bytes);
-    this.#remains = undefined;
-  }
-
   #receive(entry: Entry, outcome: Outcome): void {
-    if (entry.isDue) this.#countOutcome(entry);
+    this.#inFlight.receiveOutcome(entry);
     // The command was answered with an error before.
     if (entry.reply !== undefined) return;
     switch (outcome.kind) {
       case "reply": {
         entry.index = outcome.index;
         entry.work = outcome.work;
-        this.#restMs = REST_MS_MIN;
+        this.#overloadPause.reset();
         if (entry.writes && outcome.block !== undefined) {
           this.lastWrite = outcome.block;
           this.lastWriteIndex = outcome.index;
@@ -588,7 +553,7 @@ export class Pipeline implements HandlerPipeline {
       }
       case "refused":
         if (entry.writes && isPassing(outcome.reason)) entry.order = "suspect";
-        if (outcome.reason === "overloaded") this.#rest();
+        if (outcome.reason === "overloaded") this.#overloadPause.start();
         this.#settle(entry, failed(refusalText(outcome.reason, this.#replica.machineConfig)));
         break;
       case "indeterminate":
@@ -597,24 +562,8 @@ export class Pipeline implements HandlerPipeline {
     this.#turn();
   }
 
-  /**
-   * Pauses reading from the connection during an overload. Reading and refusing commands as fast as they arrive would take the
-   * time that the accepted commands need.
-   */
-  #rest(): void {
-    if (this.#resting !== undefined) return;
-    this.#resting = setTimeout(() => {
-      this.#resting = undefined;
-      this.#options.onRested();
-    }, this.#restMs).unref();
-    this.#restMs = Math.min(REST_MS_MAX, 2 * this.#restMs);
-  }
-
   #settleUnanswered(entry: Entry, why: string): void {
-    if (entry.isDue && !this.isClosed) {
-      entry.abandonedBy = this.#options.settings.actor;
-      this.#shared.abandoned.add(entry.abandonedBy, entry.bytes + PENDING_BYTES);
-    }
+    if (!this.isClosed) this.#inFlight.abandon(entry, this.#options.settings.actor);
     if (entry.way === "none") this.#settle(entry, failed(neverSent(why)));
     else if (!entry.writes) this.#settle(entry, failed(readFailed(why)));
     else {
@@ -626,11 +575,12 @@ export class Pipeline implements HandlerPipeline {
 
   #settle(entry: Entry, reply: Reply, ending: Ending = isRejected(reply) ? "refused" : "done"): void {
     const { ordering } = entry.options;
-    if (reply.kind !== "error" || ordering?.isRepeated !== true || this.isClosed) this.#setAnswer(entry, reply, ending);
-    else {
+    // An earlier attempt may have been applied through another replica, although this one has failed.
+    const mayBeWrong = reply.kind === "error" && ordering?.isRepeated === true;
+    if (mayBeWrong && !this.isClosed) {
       entry.dueAt = Infinity;
       this.#schedule(entry, [() => this.#setAnswer(entry, ordering.correct(reply), ending)]);
-    }
+    } else this.#setAnswer(entry, reply, ending);
   }
 
   /** Sets the answer of a command. `#deliver` sends it after all earlier answers. */
@@ -638,7 +588,7 @@ export class Pipeline implements HandlerPipeline {
     entry.reply = reply;
     entry.ending = ending;
     entry.steps?.splice(0);
-    this.#countAnswered(entry);
+    this.#inFlight.end(entry);
     entry.onEnd?.();
     if (this.#state.kind !== "open" && this.#state.entry === entry) this.#state = OPEN;
     if (entry !== this.queue.head && entry.replyBytes === 0) this.#holdAnswer(entry, reply);
@@ -646,49 +596,20 @@ export class Pipeline implements HandlerPipeline {
 
   /** Counts an answer that cannot be delivered yet. If too many answers wait for turns, it admits this one instead. */
   #holdAnswer(entry: Entry, reply: Reply): void {
-    this.#hold(entry, reply);
-    if (!this.#turns.isWaiting || this.isClosed) return;
-    const shared = this.#shared;
-    entry.awaitsTurn = true;
-    shared.waitingReplyBytes += entry.replyBytes;
-    if (shared.waitingReplyBytes > WAITING_REPLIES_SHARE * shared.gate.memory.bytesMax) this.#admitted = entry;
+    if (!this.isClosed) holdReply(entry, reply, this.#options.settings.client);
+    // Holding the reply may have closed the connection.
+    if (this.isClosed || !this.#turns.isWaiting) return;
+    if (!mayAwaitTurn(entry, this.#shared)) this.#admitted = entry;
   }
 
-  /** Counts a reply as memory of the client until `#takeReply`. This may close the connection. */
-  #hold(entry: Entry, reply: Reply): void {
-    if (this.isClosed) return;
-    const bytes = replyBytes(reply, Infinity);
-    entry.replyBytes += bytes;
-    this.#options.settings.client?.hold(bytes);
-  }
-
-  /**
-   * Returns the reply of a command, and leaves a small one in its place. The replica can keep an answered command as long as others
-   * that were submitted with it still wait, and no account counts its reply then.
-   */
   #takeReply(entry: Entry): Reply {
-    const reply = entry.reply!;
-    entry.reply = NULL;
-    if (entry.awaitsTurn) this.#shared.waitingReplyBytes -= entry.replyBytes;
-    if (entry.replyBytes > 0) this.#options.settings.client?.hold(-entry.replyBytes);
-    return reply;
-  }
-
-  #countAnswered(entry: Entry): void {
-    if (entry.way === "barrier") this.#openReads--;
-    else if (entry.way === "log" && entry.writes) this.#countWrite(-1);
-    else if (entry.way === "log") this.#openLoggedReads--;
-  }
-
-  #countWrite(change: 1 | -1): void {
-    this.#openWrites += change;
-    this.#shared.openWrites += change;
+    return takeReply(entry, this.#options.settings.client, this.#shared);
   }
 
   #deliver(): boolean {
     const entry = this.queue.head;
     if (entry?.reply === undefined) return false;
-    if (entry.order !== "kept" && !this.#checkOrder(entry)) return false;
+    if (entry.order !== "kept" && !this.#isOrderKnown(entry)) return false;
     if (!this.#hasTimeToAnswer(entry, entry.reply)) return false;
     this.queue.shift();
     if (entry === this.#admitted) this.#admitted = undefined;
@@ -720,52 +641,12 @@ export class Pipeline implements HandlerPipeline {
     return true;
   }
 
-  /**
-   * Finds out, after the write `entry` has failed, whether later writes of the same connection may still be applied, which would
-   * break the order of the client's commands. Stores the result in `entry.order`. Returns false if the result is not known until
-   * the next turn of the event loop.
-   */
-  #checkOrder(entry: Entry): boolean {
-    if (entry.order === "judging") return false;
-    if (!this.#laterGoThrough(entry)) entry.order = "kept";
-    else if (entry.order === "suspect") {
-      // Later commands were usually refused in the same turn. Then the order was kept.
-      entry.order = "judging";
-      setImmediate(() => {
-        entry.order = "broken";
-        this.#turn();
-      });
-      return false;
-    }
-    return true;
+  #isOrderKnown(entry: Entry): boolean {
+    return checkOrder(this.queue, entry, () => this.#turn());
   }
 
-  /**
-   * Whether a write that the connection has sent after the given command may still take effect, because it was submitted to the
-   * log and has not been refused.
-   */
-  #laterGoThrough({ next }: Entry): boolean {
-    if (next === undefined) return false;
-    for (const later of this.queue.started(next)) {
-      if (later.way === "log" && later.writes && !(later.reply !== undefined && later.ending === "refused"))
-        return true;
-    }
-    return false;
-  }
-
-  #expire(): void {
-    this.#timer = undefined;
-    const now = performance.now();
-    for (const entry of this.queue.started()) {
-      if (entry.reply !== undefined || entry.dueAt === Infinity) continue;
-      const waitedMs = now - entry.dueAt + this.#options.deadlineMs + entry.partsMs;
-      const dueAt = entry.dueAt + Math.min(PAUSE_MS_MAX, this.#replica.pausedMs(waitedMs));
-      if (dueAt > now) {
-        this.#timer = setTimeout(() => this.#expire(), Math.ceil(dueAt - now)).unref();
-        break;
-      }
-      this.#settleUnanswered(entry, notInTime(this.#options.deadlineMs));
-    }
+  #expire(entries: Iterable<Entry>): void {
+    for (const entry of entries) this.#settleUnanswered(entry, notInTime(this.#options.deadlineMs));
     this.#turn();
   }
 }

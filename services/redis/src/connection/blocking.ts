@@ -104,7 +104,7 @@ export class BlockingCommands {
         pipeline.resume(pending, command, isLocal);
       },
       read: (query, answer) =>
-        pipeline.readAside(pending, locatedWords(database, query).map(bytesOf), (outcome) => {
+        pipeline.readFor(pending, locatedWords(database, query).map(bytesOf), (outcome) => {
           if (outcome.kind === "reply") pending.index = Math.max(pending.index, outcome.index);
           answer(outcome.kind === "reply" ? outcome.reply : undefined);
         }),
