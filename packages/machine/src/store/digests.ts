@@ -19,6 +19,7 @@ import { isFullPage, pagesOf, type Store, type Write } from "./store.ts";
  * this record first: the record says which hash functions apply to the other records.
  */
 export const DIGESTS_KEY = "!";
+/** The first key after `DIGESTS_KEY`, at which a switch begins to hash. */
 const FIRST_CURSOR = `${DIGESTS_KEY}\0`;
 
 /**
@@ -75,6 +76,7 @@ export class Digests {
     return this.#running;
   }
 
+  /** Whether a gradual switch to the other set of hash functions has begun, and has not ended. */
   get isMoving(): boolean {
     return this.#content instanceof MovingContent;
   }
@@ -133,20 +135,22 @@ export class Digests {
    */
   move(index: CommitIndex, to: 0 | 1, records: number): boolean {
     const content = this.#content;
-    if (!(content instanceof MovingContent)) {
+    const hasBegun = content instanceof MovingContent;
+    if (!hasBegun) {
       this.#write(index, { cursor: FIRST_CURSOR, content: MovingContent.begin(content, this.#digesters[to]) });
       return true;
     }
-    if (to === this.digester) {
+    const isCancelled = to === this.digester;
+    if (isCancelled) {
       this.#write(index, { cursor: undefined, content: content.present.value() });
       return true;
     }
     const range = { ...PAGE, limit: Math.min(records, PAGE.limit), from: content.cursor };
     const page = this.#store.range(range);
     content.pass(page);
-    const isDone = !isFullPage(page, range);
-    this.#write(index, isDone ? { digester: to, cursor: undefined, content: content.next.value() } : {});
-    return isDone;
+    const isLastPage = !isFullPage(page, range);
+    this.#write(index, isLastPage ? { digester: to, cursor: undefined, content: content.next.value() } : {});
+    return isLastPage;
   }
 
   /**
@@ -184,8 +188,9 @@ export class Digests {
  * set.
  */
 export function contentOf(digesters: Digesters, { cursor, digester }: Scheme, value?: ByteString): ContentHash {
-  if (cursor === undefined) return digesters[digester].content(value);
-  return new MovingContent(digesters[digester], digesters[1 - digester]!, cursor, value);
+  const present = digesters[digester];
+  const isMoving = cursor !== undefined;
+  return isMoving ? new MovingContent(present, digesters[1 - digester]!, cursor, value) : present.content(value);
 }
 
 /**

@@ -11,18 +11,20 @@ export const admission: Stage<Runner> = (work, context, next) => {
   const { command, logged } = work;
   if (logged === undefined) return next(work);
   const { clientSignature, stamp } = logged.command;
-  // A command that came in parts is never one that replicas write for themselves.
-  const isDirect = work.budgetClass === "share" && command!.stated === 0;
-  const verdict =
-    context.members.isByzantine || clientSignature !== undefined
-      ? admit(context, work.author, logged.command, isDirect ? command!.entry : undefined)
-      : "unsigned";
-  if (typeof verdict !== "string") return { kind: "done", reply: verdict };
+  // Replicas write their own commands without a database, and never in parts. A command from parts has the budget class `whole`.
+  const isInOnePiece = work.budgetClass === "share";
+  const mayBeOfReplicas = isInOnePiece && command!.stated === 0;
+  // In crash mode, members trust each other, so only a signature needs a check.
+  const needsCheck = context.members.isByzantine || clientSignature !== undefined;
+  const definition = mayBeOfReplicas ? command!.entry : undefined;
+  const verdict = needsCheck ? admit(context, work.author, logged.command, definition) : "unsigned";
+  const isRefusal = typeof verdict !== "string";
+  if (isRefusal) return { kind: "done", reply: verdict };
   // A signature proves the user by itself. Another member could also remove the stamp from a signed command.
   if (verdict === "unsigned") {
     if (stamp === undefined) return next(work);
-    if (!context.guard.holdsSignIn(work.user, stamp))
-      return { kind: "done", reply: accessErrors.signInOutdated.reply() };
+    const isSignedIn = context.guard.holdsSignIn(work.user, stamp);
+    if (!isSignedIn) return { kind: "done", reply: accessErrors.signInOutdated.reply() };
     // The cluster got its first user while the command waited. Without a user, its stored work would keep all permissions.
     const isNowDefault = work.user === SYSTEM && context.users.revision > stamp.usersRevision;
     return next(isNowDefault ? context.become({ ...work, user: DEFAULT_USER }) : work);
