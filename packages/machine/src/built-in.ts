@@ -1,6 +1,7 @@
 // The modules that every machine has.
 
 import { LEVEL_MAX, type Level } from "@quorate/core";
+import { uncountedModules } from "./authoring/determinism.ts";
 import { Audit } from "./features/audit/audit.ts";
 import { auditCommands } from "./features/audit/commands.ts";
 import { changeCommands } from "./features/changes/commands.ts";
@@ -42,8 +43,13 @@ const keysModule: BuiltInModule = {
   ],
 };
 
+const transactionsModule: BuiltInModule = { name: "transactions", families: [transactionCommands] };
+
+/** Whether the built-in modules count their work. A build or the loader instruments all of them or none, so one stands for all. */
+export const areBuiltInModulesCounted = (): boolean => uncountedModules([transactionsModule]).length === 0;
+
 export const BUILT_IN_MODULES: readonly BuiltInModule[] = [
-  { name: "transactions", families: [transactionCommands] },
+  transactionsModule,
   { name: "locks", families: [leaseCommands], deadlines: [leaseEnds, awaitedLeaseEnds] },
   { name: "timers", families: [timerCommands], records: [TIMERS], deadlines: [timerRuns] },
   votesModule,

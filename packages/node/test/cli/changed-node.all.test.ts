@@ -79,3 +79,11 @@ it("an embedded replica throws, and its program goes on", async () => {
   expect(stderr).toMatch(/^ConfigurationError Quorate relies on .*_http_common/);
   expect(code).toBeUndefined();
 });
+
+it("a replica that runs from source without the loader refuses to start, and names the loader", async () => {
+  const program = `
+    const { createLocalCluster } = await import("${new URL("../../src/index.ts", import.meta.url)}");
+    await createLocalCluster().catch((error) => console.error(error.name, error.message));`;
+  const { stderr } = await runNode(FORBID_PORTS, "--conditions=@quorate/source", "--input-type=module", "-e", program);
+  expect(stderr).toMatch(/^ConfigurationError the built-in modules do not count their work.*loader\.mjs/s);
+});
