@@ -4,6 +4,7 @@ import { isSea } from "node:sea";
 import { fileURLToPath } from "node:url";
 import { EXIT } from "./cli/base/exit-code.ts";
 import type { HostEvent } from "./cli/base/io.ts";
+import { useCompileCache } from "./compile-cache.ts";
 
 // An older version would fail with an obscure error while it loads the program.
 if (Number.parseInt(process.versions.node, 10) < 26) {
@@ -13,6 +14,7 @@ if (Number.parseInt(process.versions.node, 10) < 26) {
 
 // The command runs as a bundle. Node.js reads a file's source map only if this setting is on when it loads the file.
 process.setSourceMapsEnabled(true);
+useCompileCache(process.env);
 const { runCommand } = await import("./cli/program.ts");
 
 // A reader may close the pipe early, as in `quorate plan | head -1`.
