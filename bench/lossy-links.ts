@@ -1,7 +1,8 @@
 // The latency of writes in five regions whose links lose packets: real replicas with and without lanes, and real members of etcd.
 // docs/regions.md contains the table.
+
 import { execFile } from "node:child_process";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import { LOADER } from "@quorate/test-kit";
 import type { Findings } from "../packages/sim/src/cli/experiment.ts";
@@ -101,7 +102,7 @@ async function measure({ protocol, start }: System, forMs: number): Promise<read
 }
 
 async function write(network: WideNetwork, load: RandomWrites): Promise<Result> {
-  const script = fileURLToPath(new URL("./cluster/load/random-writes.ts", import.meta.url));
+  const script = join(import.meta.dirname, "cluster/load/random-writes.ts");
   const [program = "", ...words] = network.atClients([
     process.execPath,
     "--conditions=@quorate/source",

@@ -1,4 +1,4 @@
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { expect, it } from "vitest";
 import { readExperiment } from "./read-experiment.ts";
 import { benchRegions } from "./regions.ts";
@@ -20,7 +20,7 @@ it.each(["five regions", "five regions, reads", "three regions"])("a window beat
 });
 
 it("the documentation has the latencies that the simulator gives", () => {
-  const { tables } = readExperiment(fileURLToPath(new URL("../docs/experiments/regions.json", import.meta.url)));
+  const { tables } = readExperiment(join(import.meta.dirname, "../docs/experiments/regions.json"));
   expect(tables, "run: npm run bench -- regions --out docs/experiments/regions.json && npm run docs").toEqual({
     "regions: five": five,
     "regions: cases": cases,

@@ -2,14 +2,13 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { parse, parseAllDocuments } from "yaml";
 import { loadConfig } from "../packages/node/src/config/load-config.ts";
 import { readS3Credentials } from "../packages/replica/src/backup/s3/credentials.ts";
 
-const path = (name: string) => fileURLToPath(new URL(`../${name}`, import.meta.url));
+const path = (name: string) => join(import.meta.dirname, `../${name}`);
 const CHART = path("deploy/helm/quorate");
 const HELM = [path(".campaign/helm/bin/helm")].find(existsSync) ?? "helm";
 const MEMBER = "db-quorate-2";

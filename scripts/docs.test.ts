@@ -1,7 +1,6 @@
 // Checks the documentation against the repository: links, commands and scripts.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
-import { fileURLToPath } from "node:url";
 import { atScale } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { EXIT } from "../packages/node/src/cli/base/exit-code.ts";
@@ -14,7 +13,7 @@ import { commandPages } from "./docs/command-pages.ts";
 import { referencePages } from "./docs/reference-pages.ts";
 import { figureFiles } from "./figures/figures.ts";
 
-const root = join(dirname(fileURLToPath(import.meta.url)), "..");
+const root = join(import.meta.dirname, "..");
 const GUIDES = "packages/node/test/cli/guides.all.test.ts";
 const ETCD_PAGES = "packages/node/test/cli/etcd-pages.all.test.ts";
 const REDIS_PAGES = "services/redis/test/redis-page.all.test.ts";

@@ -2,13 +2,12 @@
 import { spawnSync } from "node:child_process";
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { scaled, WITH_LARGE_PROGRAMS } from "@quorate/test-kit";
 import { installSeaweedfs } from "@quorate/test-kit/seaweedfs";
 import { describe, expect, it } from "vitest";
 import { checkAuction, checkJobRunner, checkPresence } from "./testing/check-examples.ts";
 
-const root = fileURLToPath(new URL("..", import.meta.url));
+const root = join(import.meta.dirname, "..");
 
 const EXAMPLE_MS = 1_800_000;
 const TRANSFERS = scaled({ small: 20, all: 20, long: 1000 });
@@ -132,8 +131,6 @@ describe("examples", { timeout: EXAMPLE_MS }, () => {
 
   it.each(names)("%s: its page tells how to run it, and this file runs it", (name) => {
     expect(readFileSync(join(root, "examples", name, "README.md"), "utf8")).toContain(`npm run example ${name}`);
-    expect(readFileSync(fileURLToPath(import.meta.url), "utf8")).toMatch(
-      new RegExp(`runExample\\("${name}"|\\["${name}", /`),
-    );
+    expect(readFileSync(import.meta.filename, "utf8")).toMatch(new RegExp(`runExample\\("${name}"|\\["${name}", /`));
   });
 });

@@ -2,7 +2,6 @@
 import { execFile, spawnSync } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join, posix, relative } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
@@ -11,7 +10,7 @@ import * as campaigns from "./campaigns/campaigns.ts";
 import { MUTATIONS } from "./mutations/mutations.ts";
 import { FIRST_CHECK, firstCheckOf, partOf, REST } from "./testing/test-runs.mjs";
 
-const ROOT = fileURLToPath(new URL("..", import.meta.url));
+const ROOT = join(import.meta.dirname, "..");
 const git = (...args: string[]): string[] =>
   spawnSync("git", args, { cwd: ROOT, encoding: "utf8" }).stdout.split("\n").filter(Boolean);
 

@@ -2,11 +2,10 @@
 import { spawnSync } from "node:child_process";
 import { copyFileSync, mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 
-const root = fileURLToPath(new URL("..", import.meta.url));
+const root = join(import.meta.dirname, "..");
 const CRUISER = join(root, "scripts/node_modules/dependency-cruiser/bin/dependency-cruiser.mjs");
 const CONFIG = ".dependency-cruiser.cjs";
 

@@ -1,13 +1,12 @@
 // The alert rules and the dashboard in monitoring/ fit the metrics of a replica and of the proxy.
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { parse, stringify } from "yaml";
 
-const folder = join(dirname(fileURLToPath(import.meta.url)), "../monitoring");
+const folder = join(import.meta.dirname, "../monitoring");
 const read = (path: string): string => readFileSync(join(folder, path), "utf8");
 /** The reference pages that list all metrics. Other tests compare those pages with the code. */
 const reference = read("../docs/reference/metrics.md") + read("../docs/reference/proxy.md");

@@ -1,7 +1,6 @@
 // Checks the manifests and the types of the published packages with third-party linters. `pack.all.test.ts` installs and runs them.
 import { execFile } from "node:child_process";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { publint } from "publint";
@@ -10,7 +9,7 @@ import { beforeAll, describe, expect, it } from "vitest";
 import { type BuiltPackage, buildPackages, PUBLISHED } from "./build/build.ts";
 import { env, throwOutput } from "./testing/package-tools.ts";
 
-const root = fileURLToPath(new URL("..", import.meta.url));
+const root = join(import.meta.dirname, "..");
 const run = promisify(execFile);
 const BUILD_MS = 900_000;
 

@@ -6,7 +6,6 @@ import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { freeOffset, freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it, type TestContext } from "vitest";
@@ -16,7 +15,7 @@ import { STABLE_PACKAGES, stableApiOf } from "./build/stable-api.ts";
 import { checkAuction, checkJobRunner, checkPresence } from "./testing/check-examples.ts";
 import { env, throwOutput, throwWithSignal } from "./testing/package-tools.ts";
 
-const root = fileURLToPath(new URL("..", import.meta.url));
+const root = join(import.meta.dirname, "..");
 const run = promisify(execFile);
 const HOOK_MS = 900_000;
 /**

@@ -2,13 +2,12 @@
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { freePorts, pause, RespClient, scaled, startProcess, temporaryDirectory } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 import { stringify } from "yaml";
 
-const RULES = fileURLToPath(new URL("../monitoring/alerts.yml", import.meta.url));
+const RULES = join(import.meta.dirname, "../monitoring/alerts.yml");
 /** How long the cluster runs under load. Only the nightly workflow runs the scale `long`. */
 const LOAD_SECONDS = scaled({ small: 35, all: 35, long: 600 });
 const WRITES = 200;

@@ -12,12 +12,11 @@ import {
   writeFileSync,
 } from "node:fs";
 import { basename, dirname, extname, join, relative } from "node:path";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { build, serve } from "vitepress";
 import { buildConsole } from "../scripts/build/console.mjs";
 
-const site = dirname(fileURLToPath(import.meta.url));
+const site = import.meta.dirname;
 const root = dirname(site);
 /**
  * The staging folder, into which the pages of the documentation are copied before VitePress builds the website from them. It is

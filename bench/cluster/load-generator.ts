@@ -1,7 +1,7 @@
 // Starts the load generator in the network of the clients, and sends it requests.
 import type { ChildProcess } from "node:child_process";
 import { join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 import { endProcess, startProcess } from "@quorate/test-kit";
 import { ROOT } from "./bundle.ts";
 import type { LoadReport, ProtocolName, Request, Response, Window } from "./load/messages.ts";
@@ -16,7 +16,7 @@ export class LoadGenerator {
   constructor(network: Network) {
     this.#network = network;
     const loader = pathToFileURL(join(ROOT, "node_modules/tsx/dist/loader.mjs")).href;
-    const program = fileURLToPath(new URL("load/load-process.ts", import.meta.url));
+    const program = join(import.meta.dirname, "load/load-process.ts");
     const command = [process.execPath, "--conditions=@quorate/source", "--import", loader, program];
     this.#process = startProcess(network.atClients(command), { stdio: ["ignore", "inherit", "inherit", "ipc"] });
     this.#process.on("message", (response: Response) => this.#resolve?.(response));

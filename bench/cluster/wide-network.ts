@@ -1,6 +1,7 @@
 // Network namespaces whose members reach each other through `delay-line.ts`. Their clients reach them directly.
+
 import { existsSync } from "node:fs";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { delaysBetween, type RegionName } from "@quorate/core";
 import { endProcess, startProcess } from "@quorate/test-kit";
 import { inNamespaces, ip, type Network, namespaceOf, namespacesProblem } from "./network.ts";
@@ -37,7 +38,7 @@ export function openWideNetwork(regions: readonly RegionName[]): WideNetwork {
     // The default of most distributions, whatever this machine uses.
     inside(`route add ${SUBNET}.0/24 dev wan congctl cubic`);
   }
-  const program = fileURLToPath(new URL("delay-line.ts", import.meta.url));
+  const program = join(import.meta.dirname, "delay-line.ts");
   const line = startProcess(
     [process.execPath, "--disable-warning=ExperimentalWarning", program, ...all.map(namespaceOf)],
     {

@@ -3,7 +3,8 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { join } from "node:path";
+import { pathToFileURL } from "node:url";
 import { copyBundle, ROOT } from "../cluster/bundle.ts";
 import { etcdVersion, startEtcd } from "../cluster/etcd.ts";
 import { medianOf } from "../cluster/median.ts";
@@ -107,7 +108,7 @@ export async function measure({ members, name, network }: System, load: Load, ms
 
 export async function runLoad(options: LoadOptions): Promise<LoadResult> {
   const loader = pathToFileURL(`${ROOT}/scripts/loader.mjs`).href;
-  const program = fileURLToPath(new URL("load.ts", import.meta.url));
+  const program = join(import.meta.dirname, "load.ts");
   const flags = ["--conditions=@quorate/source", "--import", loader];
   const child = spawn(process.execPath, [...flags, program, JSON.stringify(options)], {
     stdio: ["ignore", "pipe", "inherit"],

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import { type AddressInfo, createConnection, createServer } from "node:net";
+import { join } from "node:path";
 import { pipeline } from "node:stream";
-import { fileURLToPath } from "node:url";
 import { atEnd, freePorts, startProcess, waitUntil } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { Redis } from "ioredis";
@@ -14,7 +14,7 @@ const WAIT_MS = 40_000;
 async function startSite(replicas: number, via = async (port: number) => port) {
   const cluster = await startProcessCluster({ replicas });
   const ports = await freePorts(Math.min(2, replicas));
-  const program = fileURLToPath(new URL("broker.mjs", import.meta.url));
+  const program = join(import.meta.dirname, "broker.mjs");
   const site = { cluster, log: "", connect, readings };
   for (const [at, port] of ports.entries()) {
     const command = [process.execPath, program, `${port}`, `${await via(cluster.redisPort(at))}`];

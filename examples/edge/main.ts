@@ -3,7 +3,7 @@
 
 import assert from "node:assert/strict";
 import { once } from "node:events";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { atEnd, endProcess, freePorts, startProcess, waitUntil } from "@quorate/test-kit";
 import { quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { Redis } from "ioredis";
@@ -30,7 +30,7 @@ function openRedis(port: number): Redis {
 }
 
 async function startBroker(port: number, redisPort: number) {
-  const program = fileURLToPath(new URL("broker.mjs", import.meta.url));
+  const program = join(import.meta.dirname, "broker.mjs");
   const command = [process.execPath, program, String(port), String(redisPort)];
   const broker = startProcess(command, { stdio: ["ignore", "inherit", "pipe", "ipc"] });
   collectWarnings(broker);

@@ -5,7 +5,6 @@ import { createServer, type IncomingMessage } from "node:http";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { setTimeout as pause } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { build } from "esbuild";
 import { formatEther, isAddress, maxUint256, toHex } from "viem";
 import { deployAave } from "../shared/aave.ts";
@@ -20,7 +19,7 @@ const visitor = accountOf(5);
 const trader = accountOf(6);
 const BODY_BYTES_MAX = 512 * 1024;
 const GIFTS_MAX = 100;
-const inPage = (name: string): string => fileURLToPath(new URL(`page/${name}`, import.meta.url));
+const inPage = (name: string): string => join(import.meta.dirname, `page/${name}`);
 
 async function openMarket(ledger: Connection) {
   const treasury = await createTreasury(ledger);

@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { fork } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as pause } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { connect } from "@quorate/client";
 import { createLocalCluster, openServers } from "quorate";
 import { work } from "./worker.ts";
@@ -44,7 +43,7 @@ async function main(): Promise<void> {
   const client = connect(urls);
   await client.rpush("jobs", ...JOBS);
 
-  const workers = ["ann", "ben", "cat"].map((name) => fork(fileURLToPath(import.meta.url), [name, ...urls]));
+  const workers = ["ann", "ben", "cat"].map((name) => fork(import.meta.filename, [name, ...urls]));
   const codes = await Promise.all(workers.map(async (worker) => (await once(worker, "exit"))[0] as number | null));
   if (codes.some((code) => code !== 0)) process.exitCode = 1;
 

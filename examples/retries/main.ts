@@ -4,7 +4,6 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import { startProcess, temporaryDirectory } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { RollingKills } from "@quorate/test-kit/rolling-kills";
@@ -14,7 +13,7 @@ import { sizeArgument } from "../shared/size.ts";
 const COUNT = sizeArgument("commands", { usual: 10_000, unit: 100, most: 1_000_000 });
 const FIRST_PROGRESS = `has counted to ${COUNT / 4}`;
 
-const cwd = fileURLToPath(new URL(".", import.meta.url));
+const cwd = import.meta.dirname;
 const built = temporaryDirectory("retries");
 
 const LANGUAGES = [

@@ -1,6 +1,5 @@
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
-import { fileURLToPath } from "node:url";
 import { startProcess, temporaryDirectory } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 
@@ -24,7 +23,7 @@ it.each([
   ["a second signal", 'process.kill(process.pid, "SIGINT")'],
   ["an unhandled error", 'Promise.reject(new Error("the cluster has ended"))'],
 ])("an interrupted example fails, and runs all clean-ups despite %s", async (_, duringCleanUp) => {
-  const cwd = fileURLToPath(new URL(".", import.meta.url));
+  const cwd = import.meta.dirname;
   const TMPDIR = temporaryDirectory("examples");
   const flags = ["--conditions=@quorate/source", "--import=tsx", "--input-type=module"];
   const example = startProcess([process.execPath, ...flags, "--eval", programOf(duringCleanUp)], {

@@ -1,11 +1,12 @@
 // Starts the programs of an example, and stops them when the example ends.
+
 import { type ChildProcess, type IOType, spawn } from "node:child_process";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import { atEnd, endProcess, endScope } from "@quorate/test-kit";
 import { bundleCommand } from "../../scripts/bundle.mjs";
 
-const QUORATE = await bundleCommand(fileURLToPath(new URL("../..", import.meta.url)), "node");
+const QUORATE = await bundleCommand(join(import.meta.dirname, "../.."), "node");
 
 /**
  * Registers a child process to be stopped when the example ends. The process gets SIGTERM before any SIGKILL, because a cluster

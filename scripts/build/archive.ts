@@ -5,13 +5,12 @@
 import { cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { copyCommand, NODE_FLAGS } from "../bundle.mjs";
 import { fetchPackage, folderOf, type Lock, licencesOf, readLock, withDependencies } from "./locked-packages.ts";
 import NODE from "./node-release.json" with { type: "json" };
 import { run } from "./run.ts";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const ROOT = join(import.meta.dirname, "../..");
 
 /** The architectures, each with its name in the platforms of an image. */
 export const ARCHITECTURES = { x64: "amd64", arm64: "arm64" } as const;

@@ -7,14 +7,13 @@
 // manifests have neither, so no setting of a user's bundler or compiler can select source files that the tarball lacks.
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { copyCommand } from "../bundle.mjs";
 import { ARCHITECTURES, type Architecture, buildArchives, HOST } from "./archive.ts";
 import { COPY, countedCode, isCounted } from "./counted.mjs";
 import { npmPack, run } from "./run.ts";
 import { workspacesOf } from "./workspaces.mjs";
 
-const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../..");
+const ROOT = join(import.meta.dirname, "../..");
 const SOURCE_CONDITION = "@quorate/source";
 /** The workspaces that are published as packages. */
 export const PUBLISHED = workspacesOf(ROOT).filter(({ manifest }) => manifest.files !== undefined);
@@ -146,7 +145,7 @@ function pack(folder: string, destination: string): Omit<BuiltPackage, "name" | 
   };
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
+if (import.meta.main) {
   const [flag, ...others] = process.argv.slice(2);
   const isForAll = flag === "--all-architectures";
   if (others.length > 0 || (flag !== undefined && !isForAll)) {

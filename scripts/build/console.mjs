@@ -1,7 +1,6 @@
 // Builds the console into static files, packages/node/console, which replicas serve. They are rebuilt if a source is newer.
 import { copyFileSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { newestSource, replaceFolder } from "./sources.mjs";
 
 /** Builds the web console unless it is up to date. Returns the folder with `index.html` and the files that it loads. */
@@ -40,4 +39,4 @@ export async function buildConsole(root) {
   return folder;
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) await buildConsole(join(dirname(process.argv[1]), "../.."));
+if (import.meta.main) await buildConsole(join(dirname(process.argv[1]), "../.."));

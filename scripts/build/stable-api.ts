@@ -5,12 +5,11 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { isIdentifier, isSourceFile, isVariableDeclaration, type Node } from "typescript/ast";
 import { API, type Checker, ModuleKind, SymbolFlags, type Symbol as TypeSymbol } from "typescript/sync";
 import { workspacesOf } from "./workspaces.mjs";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const ROOT = join(import.meta.dirname, "../..");
 
 export interface StablePackage {
   readonly name: string;
@@ -140,7 +139,7 @@ function writeDeclarations(project: string): void {
   }
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url)) {
+if (import.meta.main) {
   const project = mkdtempSync(join(tmpdir(), "quorate-api-"));
   try {
     writeDeclarations(project);

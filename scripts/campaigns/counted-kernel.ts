@@ -1,14 +1,13 @@
 // Options of esbuild for a program that looks for unpaid work. In such a bundle the kernel counts its ops too, on counters of its own
 // that decide nothing. Both the kernel and the modules also report each function and each loop that they enter.
 import { readFileSync } from "node:fs";
-import { dirname, join, relative, sep } from "node:path";
-import { fileURLToPath } from "node:url";
+import { join, relative, sep } from "node:path";
 import type { BuildOptions, Plugin } from "esbuild";
 import { instrument } from "../../packages/instrument/src/index.ts";
 import { countedCode, isCounted } from "../build/counted.mjs";
 import { bundleOptions } from "../bundle.mjs";
 
-const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../..");
+const ROOT = join(import.meta.dirname, "../..");
 const PROBE = join(ROOT, "packages/node/test/kernel/probe.ts");
 const PRICES = join(ROOT, "packages/counters/src/prices.ts");
 const KERNEL = /^packages\/(machine|evm)\/src\//;

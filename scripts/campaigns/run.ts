@@ -13,7 +13,6 @@ import { createHash, randomInt } from "node:crypto";
 import { once } from "node:events";
 import { appendFileSync, existsSync, mkdirSync, readFileSync, truncateSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import { build } from "esbuild";
 import { bundleOptions } from "../bundle.mjs";
@@ -21,7 +20,7 @@ import * as campaigns from "./campaigns.ts";
 import { countedKernelOptions } from "./counted-kernel.ts";
 import { type Finished, finishedOf, leftOf, planSlices, readSeed, type Slice, sumCounts } from "./slices.ts";
 
-const root = join(dirname(fileURLToPath(import.meta.url)), "../..");
+const root = join(import.meta.dirname, "../..");
 const WORKERS = 2;
 const CAMPAIGNS: Readonly<Record<string, campaigns.Campaign>> = campaigns;
 
@@ -66,7 +65,7 @@ async function bundle(name: string): Promise<string> {
     console.log(JSON.stringify(await ${name}.run(from, to)));`;
   const { outputFiles } = await build({
     ...(CAMPAIGNS[name]!.countsKernel ? countedKernelOptions() : bundleOptions()),
-    stdin: { contents, resolveDir: dirname(fileURLToPath(import.meta.url)) },
+    stdin: { contents, resolveDir: import.meta.dirname },
     minifyWhitespace: true,
     outfile: "run.mjs",
     write: false,

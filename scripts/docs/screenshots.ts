@@ -7,7 +7,6 @@ import { spawnSync } from "node:child_process";
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
 import type { ExplainReport, FiguresReport } from "@quorate/client/api";
 import { endScope } from "@quorate/test-kit";
@@ -17,7 +16,7 @@ import { rpc } from "../../services/ledger/test/rpc.ts";
 import { Wallet } from "../../services/ledger/test/wallet.ts";
 import { flawsOf } from "./picture-health.ts";
 
-const PICTURES = fileURLToPath(new URL("../../docs/pictures", import.meta.url));
+const PICTURES = join(import.meta.dirname, "../../docs/pictures");
 /** How long the clients run before the screenshots are taken, so that the charts have data. */
 const LOAD_MS = 60_000;
 const REPLICAS = 5;

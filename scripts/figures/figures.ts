@@ -3,7 +3,6 @@
 // `<!-- summary LANGUAGE -->` is the table of a README, and `<!-- sizing cores -->` the calculated rates of performance.md.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { readExperiment } from "../../bench/read-experiment.ts";
 import { numberOf, printOrigin, printTable } from "../../bench/tables.ts";
 import type { Experiment } from "../../packages/sim/src/cli/experiment.ts";
@@ -11,7 +10,7 @@ import { barChart, lineChart, printNumber } from "./plots.ts";
 
 type Row = Readonly<Record<string, unknown>>;
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const ROOT = join(import.meta.dirname, "../..");
 const EXPERIMENTS = join(ROOT, "docs/experiments");
 const BLOCK = /(<!-- (table|origin|summary|sizing) (.+?) -->\n)[\s\S]*?(<!-- end -->)/g;
 

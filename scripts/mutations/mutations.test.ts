@@ -1,12 +1,11 @@
 // The list of mutations fits the sources and docs/safety.md. `npm run test:mutations` runs the mutations themselves.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { transformSync } from "esbuild";
 import { expect, it } from "vitest";
 import { MUTATIONS, mutate } from "./mutations.ts";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const ROOT = join(import.meta.dirname, "../..");
 const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 
 /** The rules of docs/safety.md, each with its number and with the functions and classes that its first sentence names. */

@@ -9,8 +9,7 @@
 
 import { execFileSync, spawn } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { stripVTControlCharacters } from "node:util";
 import { endScope } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
@@ -19,7 +18,7 @@ import { compareThroughProxy } from "./proxy.ts";
 import { LOCKING_OUT, NO_REASON, reasonFor } from "./reasons.ts";
 import { compareAsTenant } from "./tenant.ts";
 
-const ROOT = join(dirname(fileURLToPath(import.meta.url)), "../..");
+const ROOT = join(import.meta.dirname, "../..");
 const PAGE = join(ROOT, "docs/reference/redis-compatibility.md");
 const HEADING = "## Redis's own tests";
 const UNIT_MS = 300_000;

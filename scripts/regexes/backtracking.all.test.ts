@@ -4,13 +4,12 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { parse } from "acorn";
 import { transform } from "esbuild";
 import { check } from "recheck";
 import { expect, it } from "vitest";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const ROOT = join(import.meta.dirname, "../..");
 const FOLDERS = ["packages/*/src/*.ts", "services/*/src/*.ts"];
 const OUTSIDE_OF_REPLICAS = /\.test\.ts$|^packages\/(client|console|instrument|sim|test-kit|node\/src\/cli)\//;
 /**

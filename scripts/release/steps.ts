@@ -1,10 +1,11 @@
 // Helpers that the release scripts share.
+
 import { spawnSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { type ParseArgsConfig, parseArgs } from "node:util";
 import { ReleaseError } from "./versions.ts";
 
-export const ROOT: string = fileURLToPath(new URL("../..", import.meta.url));
+export const ROOT: string = join(import.meta.dirname, "../..");
 
 /** Runs a command in the repository's root, and shows the command and its output. Throws if the command fails. */
 export function step(program: string, ...args: readonly string[]): void {

@@ -4,11 +4,10 @@ import { mkdirSync, writeFileSync } from "node:fs";
 import { createServer } from "node:net";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { fileURLToPath } from "node:url";
 import { atEnd, isFree, startProcess, temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 
-const ENSURE = fileURLToPath(new URL("../ensure.mjs", import.meta.url));
+const ENSURE = join(import.meta.dirname, "../ensure.mjs");
 const PORT = 6379;
 const FAILING_TESTS = `import { connect } from "node:net";
 const socket = connect(${PORT}, process.env.REDIS_HOST);

@@ -1,5 +1,4 @@
 import { spawnSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 
 const SCRIPT = "for i = 1, 1e9 do string.format('%15s', 'x') end";
@@ -15,7 +14,7 @@ process.exit(0);`;
 it("a program with the counter check fails when a counter has decided in a replica that was killed since", () => {
   const flags = ["--conditions=@quorate/source", "--import=../loader.mjs", "--require=./counter-check.cjs"];
   const { status, stderr } = spawnSync(process.execPath, [...flags, "--input-type=module", "--eval", PROGRAM], {
-    cwd: fileURLToPath(new URL(".", import.meta.url)),
+    cwd: import.meta.dirname,
     encoding: "utf8",
   });
   expect(stderr).toContain("a counter has decided in 1 of the commits");

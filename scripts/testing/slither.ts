@@ -3,9 +3,8 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 
-const CONTRACTS = fileURLToPath(new URL("../../services/ledger/contracts", import.meta.url));
+const CONTRACTS = join(import.meta.dirname, "../../services/ledger/contracts");
 
 /**
  * The source of a script that imitates the native Solidity compiler `solc`, which the static analyzer Slither expects. The script

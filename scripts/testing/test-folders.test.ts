@@ -1,8 +1,8 @@
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { expect, it } from "vitest";
 import { bundlesOfTests, CONTRACTS, foldersOfTests } from "./test-folders.mjs";
 
-const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const ROOT = join(import.meta.dirname, "../..");
 const EVM = "packages/evm/test/programs";
 const REDIS = "services/redis/test/programs";
 const FOLDERS = ["scripts", EVM, REDIS, CONTRACTS];

@@ -2,9 +2,8 @@
 // file that no list names runs in `.ci/run`. Plain JavaScript, because it runs before anything is installed.
 //
 //   node scripts/testing/test-runs.mjs PART     prints the files of one part of the CI
-import { readFileSync, realpathSync } from "node:fs";
+import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { testsIn } from "./test-folders.mjs";
 
 /**
@@ -122,7 +121,7 @@ export function partOf(root, path) {
   return hasLargerTests || isIn(SAMPLED, path) ? "all" : "small";
 }
 
-if (process.argv[1] && realpathSync(process.argv[1]) === fileURLToPath(import.meta.url)) {
-  const root = fileURLToPath(new URL("../..", import.meta.url));
+if (import.meta.main) {
+  const root = join(import.meta.dirname, "../..");
   for (const path of testsIn(root, "")) if (partOf(root, path) === process.argv[2]) console.log(path);
 }

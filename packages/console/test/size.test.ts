@@ -1,12 +1,11 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { gzipSync } from "node:zlib";
 import { expect, it } from "vitest";
 import { buildConsole } from "../../../scripts/build/console.mjs";
 
 it("the console loads at most 150 kB of compressed script, and 475 kB with all lessons", async () => {
-  const folder = await buildConsole(fileURLToPath(new URL("../../..", import.meta.url)));
+  const folder = await buildConsole(join(import.meta.dirname, "../../.."));
   const sizeOf = (name: string) => gzipSync(readFileSync(join(folder, name)), { level: 9 }).length;
   const scripts = readdirSync(folder).filter((name) => name.endsWith(".js"));
   const main = scripts.filter((name) => name.startsWith("main-"));

@@ -7,7 +7,6 @@ import { once } from "node:events";
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { fileURLToPath } from "node:url";
 import { RLP } from "@ethereumjs/rlp";
 import { Tally } from "@quorate/counters";
 import {
@@ -154,7 +153,7 @@ function runFile(path: string): Results {
 
 /** Starts a worker process, and sends it one test file after the other from `paths`, until none is left. Returns the results. */
 async function runInProcess(paths: string[]): Promise<readonly Results[]> {
-  const child = fork(fileURLToPath(import.meta.url), [WORKER]);
+  const child = fork(import.meta.filename, [WORKER]);
   const ended = once(child, "exit").then(([code]) => [
     { passed: 0, failed: [`a process ended with ${code}`], skipped: [] },
   ]);

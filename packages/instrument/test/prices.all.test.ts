@@ -1,7 +1,6 @@
 // The counters protect a replica only if no built-in function takes far more time or memory than its price.
 import { execFile } from "node:child_process";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import * as prices from "@quorate/counters/prices";
 import { temporaryDirectory } from "@quorate/test-kit";
@@ -56,7 +55,7 @@ it("the counts explain the processor time and the memory of each case", async ()
     const [narrow, wide] = [${narrow}, ${wide}];
     console.log(JSON.stringify(measureAll([${cases}])));`;
   const outfile = join(temporaryDirectory("prices"), "measure.mjs");
-  const stdin = { contents, resolveDir: fileURLToPath(new URL(".", import.meta.url)) };
+  const stdin = { contents, resolveDir: import.meta.dirname };
   await build({ stdin, outfile, bundle: true, format: "esm", conditions: ["@quorate/source"], logLevel: "error" });
   const { stdout } = await promisify(execFile)(process.execPath, ["--expose-gc", "--single-threaded", outfile]);
   const measured = (JSON.parse(stdout) as Measured[]).map((each, at) => ({ ...each, case: PRICE_CASES[at] }));

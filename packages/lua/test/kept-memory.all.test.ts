@@ -1,6 +1,7 @@
 // Library functions get their temporary memory refunded. If a script could keep such memory, it could exhaust the heap of all replicas.
+
 import { execFile } from "node:child_process";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import { LOADER, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
@@ -15,7 +16,7 @@ it("no script keeps more memory than the allocation counter has charged", async 
   const { stdout } = await promisify(execFile)(process.execPath, [
     ...["--conditions=@quorate/source", "--import", LOADER],
     ...["--expose-gc", "--single-threaded", `--max-old-space-size=${CODE_MIB + 2 * limitMib}`],
-    fileURLToPath(new URL("kept-memory-process.ts", import.meta.url)),
+    join(import.meta.dirname, "kept-memory-process.ts"),
     String(limitMib * 2 ** 20),
   ]);
   const lines = stdout.trim().split("\n");

@@ -2,7 +2,6 @@ import { execFileSync, spawnSync } from "node:child_process";
 import { readdirSync, readFileSync } from "node:fs";
 import { findSourceMap } from "node:module";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { atScale, scaled, temporaryDirectory } from "@quorate/test-kit";
 import * as fc from "fast-check";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -245,7 +244,7 @@ describe("the same result in every process", () => {
   it("uses no function of Math that an engine may approximate, in this package, the machine and the module of Redis", () => {
     const approximated = /Math\.(?:a?(?:sin|cos|tan)h?|atan2|cbrt|exp|expm1|hypot|log(?:1p|2|10)?|pow)\b/;
     const files = ["../src", "../../machine/src", "../../../services/redis/src/module"].flatMap((path) => {
-      const directory = fileURLToPath(new URL(path, import.meta.url));
+      const directory = join(import.meta.dirname, path);
       return readdirSync(directory, { encoding: "utf8", recursive: true }).map((name) => join(directory, name));
     });
     const sources = files.filter((file) => /(?<!\.test)\.ts$/.test(file));

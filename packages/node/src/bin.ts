@@ -1,7 +1,6 @@
 #!/usr/bin/env node
 // The `quorate` command: connects `cli/` to the process.
 import { isSea } from "node:sea";
-import { fileURLToPath } from "node:url";
 import { EXIT } from "./cli/base/exit-code.ts";
 import type { HostEvent } from "./cli/base/io.ts";
 import { useCompileCache } from "./compile-cache.ts";
@@ -36,7 +35,7 @@ process.exitCode = await runCommand(process.argv.slice(2), {
     // Without the flag, V8 would discard the optimized code of an idle replica. The executable has its flags built in.
     self: isSea()
       ? [process.execPath]
-      : [process.execPath, "--no-memory-reducer", ...process.execArgv, fileURLToPath(import.meta.url)],
+      : [process.execPath, "--no-memory-reducer", ...process.execArgv, import.meta.filename],
     interactive: process.stdin.isTTY === true,
     isOwnProcess: true,
     on(event, listener) {

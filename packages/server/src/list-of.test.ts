@@ -1,11 +1,10 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
 import { z } from "zod";
 import { listOf } from "./list-of.ts";
 
-const ROOT = fileURLToPath(new URL("../../..", import.meta.url));
+const ROOT = join(import.meta.dirname, "../../..");
 /**
  * Matches the source files that may use Zod's own collection schemas. Those schemas report an error for every invalid item, so
  * schemas for untrusted JSON must use `listOf` instead. The matched files are exempt because they read configuration files, and

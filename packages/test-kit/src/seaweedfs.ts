@@ -2,11 +2,10 @@
 import { type ChildProcess, spawnSync } from "node:child_process";
 import { closeSync, existsSync, openSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { sendToS3 } from "@quorate/replica/internals";
 import { atEnd, freePorts, startProcess, temporaryDirectory, waitUntil } from "./index.ts";
 
-const TOOLS = fileURLToPath(new URL("../../../.campaign/seaweedfs", import.meta.url));
+const TOOLS = join(import.meta.dirname, "../../../.campaign/seaweedfs");
 const SERVERS = ["master", "volume", "filer", "s3"];
 const READY_MS = 240_000;
 

@@ -1,6 +1,6 @@
 import { execFileSync, spawn } from "node:child_process";
 import { existsSync } from "node:fs";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { startCluster } from "./cluster.ts";
 import { freePorts, pause, RespClient, startProcess, temporaryDirectory, waitUntil } from "./index.ts";
@@ -29,7 +29,7 @@ describe("clean-ups", () => {
   });
 
   it("end a child process when the process that started it is killed", async () => {
-    const kit = fileURLToPath(new URL("index.ts", import.meta.url));
+    const kit = join(import.meta.dirname, "index.ts");
     const program = `import { startProcess } from ${JSON.stringify(kit)};
       process.stdout.write(String(startProcess(["sleep", "600"]).pid));
       setInterval(() => {}, 1000);`;

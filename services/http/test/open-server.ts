@@ -2,7 +2,7 @@
 
 import { request } from "node:http";
 import { connect, type Socket } from "node:net";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { createMetrics } from "@quorate/replica/open";
 import type { Access, ClientServer, Listen, Logger } from "@quorate/server";
 import { createTestAccess } from "@quorate/test-kit/access";
@@ -13,7 +13,7 @@ import { type HttpServerOptions, startHttpServer } from "../src/http-server.ts";
 import type { HttpLimits } from "../src/limits.ts";
 
 /** The folder with the static files of the web console, which is built before the first test. */
-const CONSOLE_DIRECTORY = fileURLToPath(new URL("../../../packages/node/console", import.meta.url));
+const CONSOLE_DIRECTORY = join(import.meta.dirname, "../../../packages/node/console");
 
 export interface OpenServer {
   readonly server: ClientServer;

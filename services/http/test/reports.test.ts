@@ -1,6 +1,6 @@
 // Reports, health checks, metrics, the console and `/openapi.json`.
 
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import type { ClusterReport } from "@quorate/client/api";
 import { atScale, waitUntil } from "@quorate/test-kit";
@@ -100,7 +100,7 @@ describe("metrics of watches", () => {
 
 describe("the console", () => {
   it("may load and contact its own replica only", async () => {
-    await buildConsole(fileURLToPath(new URL("../../..", import.meta.url)));
+    await buildConsole(join(import.meta.dirname, "../../.."));
     const { fetch } = await openServer();
     const { headers, status, text } = await fetch("/");
     expect([status, headers["content-type"]]).toEqual([200, "text/html; charset=utf-8"]);

@@ -4,10 +4,9 @@ import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 
 const require = createRequire(import.meta.url);
-const HERE = fileURLToPath(new URL(".", import.meta.url));
+const HERE = import.meta.dirname;
 const ARTIFACTS = join(HERE, "..", "artifacts");
 /** The folder for the compiled contracts of tests and examples, which no release contains. */
 const CACHE = join(HERE, "node_modules", ".cache");
@@ -72,6 +71,6 @@ export function artifactOf(name, source) {
   return artifact;
 }
 
-if (process.argv[1] === fileURLToPath(import.meta.url))
+if (import.meta.main)
   for (const name of process.argv.length > 2 ? process.argv.slice(2) : [...NAMES, ...Object.keys(PUBLISHED)])
     artifactOf(name);

@@ -1,5 +1,5 @@
 // The page Administration in Chromium, against a real cluster. Skipped if Chromium is not installed.
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { defineModule, type Module } from "@quorate/machine";
 import { atScale, RespClient, temporaryDirectory } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
@@ -58,7 +58,7 @@ it.skipIf(chromium === undefined)("the console lists suspended work with its err
       if (!isRepaired) throw new TypeError("a defect");
     },
   };
-  await buildConsole(fileURLToPath(new URL("../../../..", import.meta.url)));
+  await buildConsole(join(import.meta.dirname, "../../../.."));
   const cluster = await startCluster({ replicas: 1, modules: [broken], http: {} });
   const console = await ConsolePage.open(await openBrowser(chromium!), `${cluster.httpUrl(0)}/`);
   await console.go("#/administration");

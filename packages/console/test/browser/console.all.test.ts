@@ -4,7 +4,6 @@ import { existsSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { extname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import type { CommandList, MemberChanged } from "@quorate/client/api";
 import { checkBackup } from "@quorate/replica";
 import { atEnd, atScale, startProcess, temporaryDirectory } from "@quorate/test-kit";
@@ -330,7 +329,7 @@ it.skipIf(chromium === undefined)("shows evidence against a member that equivoca
 });
 
 it.skipIf(chromium === undefined)("shows the tour and the playground on a website without a replica", async () => {
-  const folder = await buildConsole(fileURLToPath(new URL("../../../..", import.meta.url)));
+  const folder = await buildConsole(join(import.meta.dirname, "../../../.."));
   const types: Readonly<Record<string, string>> = {
     ".html": "text/html",
     ".js": "text/javascript",

@@ -1,5 +1,5 @@
 // The page of the example `exchange` in Chromium. With EXCHANGE_PICTURE=FILE, the test also saves a picture of the page.
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { atEnd, endProcess, startProcess, WITH_LARGE_PROGRAMS, waitUntil } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { rpc } from "../../../../services/ledger/test/rpc.ts";
@@ -8,7 +8,7 @@ import { findChromium } from "../../../client/test/browser/chromium.ts";
 import { ConsolePage, openBrowser } from "./open-console.ts";
 
 const chromium = findChromium();
-const ENSURE = fileURLToPath(new URL("../../../../scripts/ensure.mjs", import.meta.url));
+const ENSURE = join(import.meta.dirname, "../../../../scripts/ensure.mjs");
 
 it.runIf(WITH_LARGE_PROGRAMS && chromium !== undefined)(
   "a visitor swaps and borrows while a validator is killed, also with a wallet",

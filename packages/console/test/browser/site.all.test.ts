@@ -4,13 +4,12 @@ import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { extname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { atEnd, temporaryDirectory, WITH_LARGE_PROGRAMS } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { findChromium } from "../../../client/test/browser/chromium.ts";
 import { openBrowser } from "./open-console.ts";
 
-const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
+const ROOT = join(import.meta.dirname, "../../../..");
 const TYPES: Readonly<Record<string, string>> = {
   ".html": "text/html",
   ".js": "text/javascript",

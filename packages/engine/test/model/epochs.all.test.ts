@@ -1,13 +1,14 @@
 // Samples the model in epochs.qnt. Quint's other backends download programs, so the tests use the one in TypeScript.
+
 import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { SEED, scaled } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 
 const QUINT = createRequire(import.meta.url).resolve("@informalsystems/quint/dist/src/cli.js");
-const MODEL = fileURLToPath(new URL("epochs.qnt", import.meta.url));
+const MODEL = join(import.meta.dirname, "epochs.qnt");
 const STEPS = 50;
 /**
  * The maximum number of random executions that the Quint simulator tries when a test expects it to find a violation of an

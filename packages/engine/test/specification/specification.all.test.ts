@@ -2,14 +2,13 @@
 import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { scaled, temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
 import { SAMPLE_FRAMES } from "./frames.ts";
 import { makeGraph } from "./graphs.ts";
 import { recordRun } from "./recorded.ts";
 
-const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
+const pathOf = (name: string): string => join(import.meta.dirname, name);
 const VECTORS = pathOf("../../../../docs/reference/vectors.json");
 const GRAPHS = scaled({ small: 200, all: 200, long: 1_000 });
 const RECORDED = scaled({ small: 10, all: 10, long: 1_000 });

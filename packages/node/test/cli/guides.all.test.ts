@@ -2,7 +2,6 @@
 import { spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { freeOffset, RespClient, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 import { RedisServer, redisVersion } from "../../../../services/redis/test/module/compare/redis-server.ts";
@@ -147,7 +146,7 @@ it("two experiments of one benchmark do not differ", { timeout: 1_800_000 }, asy
   const [script = ""] = blocksOf(readPage("docs/performance.md")).filter((block) => block.includes("bench:diff"));
   const shell = await openShell();
   const names = Object.fromEntries(script.match(/\w+\.json/g)!.map((file) => [file, join(shell.directory, file)]));
-  const folder = fileURLToPath(new URL("../../../..", import.meta.url));
+  const folder = join(import.meta.dirname, "../../../..");
   const smaller = { "-- latency": "-- round-cost 4", "1..3": "0..0" };
   const sizes = scaled<Record<string, string>>({ small: smaller, all: smaller, long: {} });
   expect(await shell.run(script, { folder, names: { ...names, ...sizes } })).toContain("No text differs");

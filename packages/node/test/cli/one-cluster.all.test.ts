@@ -9,7 +9,7 @@ import { blocksOf, consoleExamples, outputPattern } from "./console-examples.ts"
 import { openShell, readPage } from "./page-shell.ts";
 
 const hasRedisCli = spawnSync("redis-cli", ["--version"]).status === 0;
-const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
+const ROOT = join(import.meta.dirname, "../../../..");
 const POLL = { timeout: 120_000, interval: 500 };
 /**
  * Matches the ports of replicas as the documentation shows them: 7001, 8001 and 9001 for the first replica, 7002, 8002 and 9002

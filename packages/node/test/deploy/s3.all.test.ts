@@ -7,7 +7,6 @@ import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
-import { fileURLToPath } from "node:url";
 import { S3Objects } from "@quorate/replica";
 import { sendToS3 } from "@quorate/replica/internals";
 import { atEnd, freePorts, RespClient, temporaryDirectory, waitUntil } from "@quorate/test-kit";
@@ -19,7 +18,7 @@ import { logOf, madeBackups, metricOf, restore, stateOf } from "../archive/archi
 import { start } from "../cli/run.ts";
 import { createInitialMembers, formed, TOKENS, valueAt } from "../members/initial-members.ts";
 
-const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
+const ROOT = join(import.meta.dirname, "../../../..");
 const WEED = installSeaweedfs();
 
 const MIB = 2 ** 20;

@@ -15,7 +15,6 @@ import {
   writeFileSync,
 } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { startProcess, temporaryDirectory } from "@quorate/test-kit";
 
 const PAGE_BYTES = 4096;
@@ -118,7 +117,7 @@ class Inode {
  */
 export function compileFaults(): string {
   const library = join(temporaryDirectory("faults"), "faults.so");
-  const source = fileURLToPath(new URL("faults.c", import.meta.url));
+  const source = join(import.meta.dirname, "faults.c");
   execFileSync("cc", ["-shared", "-fPIC", "-O1", "-Wall", "-o", library, source, "-ldl", "-lpthread"]);
   return library;
 }

@@ -2,13 +2,13 @@
 import { execFile } from "node:child_process";
 import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { freePorts } from "@quorate/test-kit";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { guidePrograms, withPorts } from "./guide.ts";
 
-const root = fileURLToPath(new URL("../../../..", import.meta.url));
+const root = join(import.meta.dirname, "../../../..");
 const shown = guidePrograms();
 
 // Inside the package, so that its own name can be imported.

@@ -1,12 +1,11 @@
 // Bundles defective-build.ts, and restarts its replicas as a service manager would.
 import { rmSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { atEnd } from "@quorate/test-kit";
 import type { ProcessCluster } from "@quorate/test-kit/process-cluster";
 import { inOnePiece } from "../../../../scripts/bundle.mjs";
 
-const root = fileURLToPath(new URL("../../../..", import.meta.url));
+const root = join(import.meta.dirname, "../../../..");
 
 /** Returns the path of a `quorate` program with the defects. It is removed when the current test or scope ends. */
 export async function bundleDefectiveBuild(): Promise<string> {

@@ -1,7 +1,8 @@
 // No input needs more heap or stack than the limits of the machine allow.
+
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { DEFAULT_CONFIG } from "@quorate/machine";
 import { atEnd, LOADER, SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
@@ -17,7 +18,7 @@ const HEAP_MB = 96;
 
 it("the worst inputs of all families and kinds fit into a fixed heap", async () => {
   const stride = scaled({ small: 40, all: 20, long: 1 });
-  const file = fileURLToPath(new URL("heap-process.ts", import.meta.url));
+  const file = join(import.meta.dirname, "heap-process.ts");
   const flags = ["--conditions=@quorate/source", "--import", LOADER, `--max-old-space-size=${HEAP_MB}`];
   const child = spawn(process.execPath, [...flags, file, String(stride), String(SEED)], {
     stdio: ["ignore", "pipe", "pipe"],

@@ -1,12 +1,11 @@
 // Queries and commits have their own parts of the kernel, but a variable at the top level of a file belongs to both.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { instrument } from "@quorate/instrument";
 import { expect, it } from "vitest";
 import { isCounted } from "../../../../scripts/build/counted.mjs";
 
-const SOURCES = fileURLToPath(new URL("../../../machine/src", import.meta.url));
+const SOURCES = join(import.meta.dirname, "../../../machine/src");
 const PAGE = readFileSync(new URL("../../../../docs/architecture.md", import.meta.url), "utf8");
 
 function keepsState(file: string): boolean {

@@ -2,7 +2,6 @@
 import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { build } from "esbuild";
 import { beforeAll, describe, expect, it } from "vitest";
@@ -16,12 +15,12 @@ describe("the steps pay for the ops of", () => {
 
   beforeAll(async () => {
     // The bundle imports installed packages, so it must be inside the workspace.
-    const home = fileURLToPath(new URL("../../.run", import.meta.url));
+    const home = join(import.meta.dirname, "../../.run");
     mkdirSync(home, { recursive: true });
     const folder = mkdtempSync(join(home, "unpaid-"));
     try {
       const outfile = join(folder, "run.mjs");
-      const entryPoints = [fileURLToPath(new URL("unpaid-process.ts", import.meta.url))];
+      const entryPoints = [join(import.meta.dirname, "unpaid-process.ts")];
       await build({ ...countedKernelOptions(), entryPoints, outfile });
       const { stdout } = await promisify(execFile)(process.execPath, ["--single-threaded-gc", outfile]);
       problems = JSON.parse(stdout);

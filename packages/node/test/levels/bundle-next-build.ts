@@ -1,13 +1,12 @@
 // Bundles next-build.ts with a `LEVEL_MAX` that is higher by one, or patch-build.ts. Both get other counts.
 import { readFileSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { LEVEL_MAX } from "@quorate/core";
 import { atEnd } from "@quorate/test-kit";
 import type { Plugin } from "esbuild";
 import { bundleOptions, inOnePiece } from "../../../../scripts/bundle.mjs";
 
-const root = fileURLToPath(new URL("../../../..", import.meta.url));
+const root = join(import.meta.dirname, "../../../..");
 
 const higherLevel: Plugin = {
   name: "higher-level",

@@ -1,7 +1,6 @@
 // The comparison of `npm run release:compare`, between this build and imagined next releases.
 import { readFileSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { LEVEL_MAX } from "@quorate/core";
 import { atEnd, scaled } from "@quorate/test-kit";
 import type { Plugin } from "esbuild";
@@ -12,7 +11,7 @@ import { logsOf } from "./generated-logs.ts";
 
 type Edit = readonly [path: string, from: string, to: string];
 
-const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
+const ROOT = join(import.meta.dirname, "../../../..");
 const COMMANDS = "services/redis/src/module/commands";
 const NEXT_LEVEL: Edit = [
   "packages/core/src/level.ts",

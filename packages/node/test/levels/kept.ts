@@ -2,7 +2,6 @@
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { type Genesis, genesisHash, type Level } from "@quorate/core";
 import { bytesOf, commandTable, MemoryStore, printReply } from "@quorate/machine";
@@ -27,7 +26,7 @@ export interface Facts {
   readonly replies: Readonly<Record<string, string>>;
 }
 
-export const folderOf = (level: Level): string => fileURLToPath(new URL(`testdata/${level}`, import.meta.url));
+export const folderOf = (level: Level): string => join(import.meta.dirname, `testdata/${level}`);
 
 const keyOf = (index: number) => keyOfSeed(new Uint8Array(32).fill(index + 1));
 

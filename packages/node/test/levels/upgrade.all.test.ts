@@ -4,7 +4,6 @@ import { execFile } from "node:child_process";
 import { createHash } from "node:crypto";
 import { readdirSync, readFileSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { connect } from "@quorate/client";
 import { LEVEL_MAX } from "@quorate/core";
@@ -15,7 +14,7 @@ import { consoleExamples, outputPattern } from "../cli/console-examples.ts";
 import { run } from "../cli/run.ts";
 import { bundleNextBuild } from "./bundle-next-build.ts";
 
-const root = fileURLToPath(new URL("../../../..", import.meta.url));
+const root = join(import.meta.dirname, "../../../..");
 const OLD = LEVEL_MAX;
 const NEW = LEVEL_MAX + 1;
 

@@ -2,7 +2,6 @@
 import { once } from "node:events";
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { endProcess, freePorts, LOADER, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import { ask, Dialer, HOST, head, MIB, PASSWORD, type Ports, times } from "./wire.ts";
@@ -146,7 +145,7 @@ export async function repeatFailed(action: () => Promise<unknown>): Promise<void
 }
 
 export function startLoad(name: string, { ports }: LoadedReplica): RunningLoad {
-  const program = fileURLToPath(new URL("load-process.ts", import.meta.url));
+  const program = join(import.meta.dirname, "load-process.ts");
   const child = startProcess([process.execPath, "--import", LOADER, program, name, JSON.stringify(ports)], {
     stdio: ["ignore", "ignore", "inherit", "ipc"],
   });

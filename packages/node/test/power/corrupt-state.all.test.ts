@@ -15,7 +15,7 @@ import {
 import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 import { genesisHash, toHex } from "@quorate/core";
 import { createMachine, fastDigester } from "@quorate/machine";
 import { createNodeCrypto } from "@quorate/replica";
@@ -39,7 +39,7 @@ interface Told {
 
 function readRotten(pristine: string, scratch: string, from: number): Promise<Told> {
   const loader = pathToFileURL(createRequire(import.meta.url).resolve("tsx")).href;
-  const program = fileURLToPath(new URL("read-corrupt-states.ts", import.meta.url));
+  const program = join(import.meta.dirname, "read-corrupt-states.ts");
   const args = ["--conditions=@quorate/source", "--import", loader, program, pristine, scratch];
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [...args, String(from), String(FLIPS)], {

@@ -1,11 +1,11 @@
 // Runs one soak: `main.ts MODE MINUTES SEED [canary]`. scripts/campaigns/run.ts checks these arguments.
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { endScope } from "@quorate/test-kit";
 import type { Mode } from "./replicas.ts";
 import { runSoak } from "./run-soak.ts";
 
 const [mode, minutes, seed, canary] = process.argv.slice(2);
-const folder = fileURLToPath(new URL(`../../../../.campaign/soak/${mode}-${seed}`, import.meta.url));
+const folder = join(import.meta.dirname, `../../../../.campaign/soak/${mode}-${seed}`);
 let isInterrupted = false;
 /**
  * Prints a line of the soak's output, unless the run was interrupted by a signal. The replicas exit after such a signal, and the

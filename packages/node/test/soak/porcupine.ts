@@ -1,7 +1,6 @@
 // Checks a history with Porcupine, a checker of linearizability that shares no code with this project. Needs Go.
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { judgeHistory, type Operation, pairOperations } from "@quorate/sim";
 import { temporaryDirectory } from "@quorate/test-kit";
 import type { KeyHistory } from "./key-history.ts";
@@ -11,7 +10,7 @@ type History = Pick<KeyHistory, "mismatches" | "recorder">;
 /** Builds the Porcupine checker, and returns a function that checks a history and returns its problems. */
 export function buildPorcupine(): (history: History) => readonly string[] {
   const program = join(temporaryDirectory("porcupine"), "porcupine");
-  const cwd = fileURLToPath(new URL("porcupine", import.meta.url));
+  const cwd = join(import.meta.dirname, "porcupine");
   execFileSync("go", ["build", "-buildvcs=false", "-o", program, "."], { cwd, stdio: ["ignore", 2, 2] });
   return ({ mismatches, recorder }) => {
     const operations = pairOperations(recorder.events);

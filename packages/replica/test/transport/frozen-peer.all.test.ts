@@ -1,8 +1,10 @@
 // A killed process closes its connections; a stopped one (SIGSTOP) is noticed by its silence.
+
 import { type ChildProcess, spawn } from "node:child_process";
 import { createRequire } from "node:module";
+import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fileURLToPath, pathToFileURL } from "node:url";
+import { pathToFileURL } from "node:url";
 import { waitUntil } from "@quorate/test-kit";
 import { afterEach, expect, it } from "vitest";
 import { TlsCluster } from "./tls-cluster.ts";
@@ -16,7 +18,7 @@ afterEach(() => {
 /** Starts member `self` as a process. */
 function start(cluster: TlsCluster, self: number, boot: number): { child: ChildProcess; output: string[] } {
   const loader = pathToFileURL(createRequire(import.meta.url).resolve("tsx")).href;
-  const program = fileURLToPath(new URL("speak-until-killed.ts", import.meta.url));
+  const program = join(import.meta.dirname, "speak-until-killed.ts");
   const options = {
     self,
     boot,

@@ -2,14 +2,13 @@ import { spawnSync } from "node:child_process";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, it } from "vitest";
 import { bundleCommand } from "../../../../scripts/bundle.mjs";
 import { describeError, EXIT, exitCodeOf } from "./exit-code.ts";
 import { replayLive, runLive } from "./live.ts";
 import { main } from "./main.ts";
 
-const ROOT = fileURLToPath(new URL("../../../../", import.meta.url));
+const ROOT = join(import.meta.dirname, "../../../../");
 const directory = mkdtempSync(join(tmpdir(), "quorate-sim-"));
 afterAll(() => rmSync(directory, { recursive: true }));
 

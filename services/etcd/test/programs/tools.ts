@@ -2,7 +2,6 @@
 import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 
 export const ETCD_VERSION = "3.7.4";
 const APISERVER_MODULE = "k8s.io/apiserver@v0.37.2";
@@ -11,7 +10,7 @@ const KUBERNETES_VERSION = "1.34.3";
 const PATRONI_VERSION = "4.1.6";
 const APPLICATIONS = { seaweedfs: "4.18", traefik: "3.7.1", vault: "2.0.1" };
 
-const HERE = fileURLToPath(new URL(".", import.meta.url));
+const HERE = import.meta.dirname;
 export const TOOLS = join(HERE, "../../../../.campaign/etcd");
 
 function run(cwd: string, program: string, ...args: readonly string[]): string {

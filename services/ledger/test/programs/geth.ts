@@ -1,12 +1,13 @@
 // A node of geth with the rules of Osaka, to compare with.
+
 import { execFileSync, spawnSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { freePorts, startProcess, waitUntil } from "@quorate/test-kit";
 import { rpc } from "../rpc.ts";
 
 const MODULE = "github.com/ethereum/go-ethereum/cmd/geth@v1.17.10";
-const PROGRAMS = fileURLToPath(new URL("node_modules/.cache/go", import.meta.url));
+const PROGRAMS = join(import.meta.dirname, "node_modules/.cache/go");
 
 /** Builds geth if it is missing, and adds it to the PATH of this process. The first build takes minutes. */
 function install(): void {

@@ -3,7 +3,6 @@
 import { execFile } from "node:child_process";
 import { chmodSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { atEnd, SEED, scaled, temporaryDirectory, WITH_LARGE_PROGRAMS, waitUntil } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
@@ -17,9 +16,9 @@ import { withStandardContracts } from "../../src/index.ts";
 import { rpc } from "../rpc.ts";
 import { COUNTER, ledgerOf, word } from "../wallet.ts";
 
-const MODULES = fileURLToPath(new URL("node_modules", import.meta.url));
+const MODULES = join(import.meta.dirname, "node_modules");
 /** The folder with the packages of Foundry and Hardhat. Only `test:long` installs them. */
-const LONG_MODULES = fileURLToPath(new URL("long/node_modules", import.meta.url));
+const LONG_MODULES = join(import.meta.dirname, "long/node_modules");
 const PAGES = ["ledger", "traces"].map((name) =>
   readFileSync(new URL(`../../../../docs/${name}.md`, import.meta.url), "utf8"),
 );

@@ -1,7 +1,7 @@
 // No legal command can stop a replica: the machine limits the work of each commit.
 
 import { execFile } from "node:child_process";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import { POSTPONED, type Reply } from "@quorate/machine";
 import { LOADER, SEED, scaled } from "@quorate/test-kit";
@@ -134,7 +134,7 @@ describe("the limits of a commit", () => {
   });
 
   it("hold for the worst arguments of every command in a process with a heap of 512 MB", async () => {
-    const script = fileURLToPath(new URL("worst-commands.ts", import.meta.url));
+    const script = join(import.meta.dirname, "worst-commands.ts");
     const loader = ["--conditions=@quorate/source", "--import", LOADER];
     const [commits, members] = scaled({ small: [50, 20_000], all: [50, 20_000], long: [20_000, 60_000] } as const);
     const run = promisify(execFile)(process.execPath, [

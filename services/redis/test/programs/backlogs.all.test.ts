@@ -1,13 +1,14 @@
 // Job queues with a backlog, which they move with one script. The tests download Dramatiq, and need these packages of Debian:
 // php-cli, php-redis, php-illuminate-queue and php-illuminate-redis.
+
 import { spawnSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { scaled, temporaryDirectory } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 import { begin, has, run } from "./tools.ts";
 
-const SOURCES = fileURLToPath(new URL("processes/", import.meta.url));
+const SOURCES = join(import.meta.dirname, "processes/");
 const TEST_MS = 1_200_000;
 const DUE_JOBS = scaled({ small: 5_000, all: 5_000, long: 20_000 });
 const MESSAGES = scaled({ small: 4_000, all: 4_000, long: 16_000 });

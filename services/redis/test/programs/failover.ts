@@ -2,15 +2,15 @@
 //
 // The arguments of a client are `proxy` and one port, or `sentinel` and the ports of all replicas. It passes each line of its input
 // through a transaction, a script and BLPOP, and prints the result.
+import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import type { StatusReport } from "@quorate/client/api";
 import { pause, RespClient, scaled, startProcess, waitUntil } from "@quorate/test-kit";
 import { hasHaproxy, startHaproxy } from "@quorate/test-kit/haproxy";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
 
-export const CLIENTS: string = fileURLToPath(new URL("clients/", import.meta.url));
+export const CLIENTS: string = join(import.meta.dirname, "clients/");
 
 const REPLICAS = [0, 1, 2];
 const HANGS_MS = 60_000;

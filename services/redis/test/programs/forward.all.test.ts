@@ -3,7 +3,6 @@
 import { execFileSync } from "node:child_process";
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import {
   atEnd,
   endProcess,
@@ -22,7 +21,7 @@ import { expect, it } from "vitest";
 import { blocksOf } from "../../../../packages/node/test/cli/console-examples.ts";
 import { openShell, readPage } from "../../../../packages/node/test/cli/page-shell.ts";
 
-const HERE = fileURLToPath(new URL(".", import.meta.url));
+const HERE = import.meta.dirname;
 const ROUNDS = scaled({ small: 2, all: 2, long: 10 });
 /**
  * The number of Redis transactions that the test writes in each repetition of its cycle of writes and faults. Each transaction

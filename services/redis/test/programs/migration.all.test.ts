@@ -3,7 +3,6 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { fileURLToPath } from "node:url";
 import { atEnd, endProcess, freePorts, startProcess, waitUntil } from "@quorate/test-kit";
 import { Redis } from "ioredis";
 import { expect, it } from "vitest";
@@ -11,7 +10,7 @@ import { blocksOf } from "../../../../packages/node/test/cli/console-examples.ts
 import { openShell, readPage } from "../../../../packages/node/test/cli/page-shell.ts";
 import { hasServers, openProxy, startServer, write } from "../migration/servers.ts";
 
-const APP = fileURLToPath(new URL("processes/moving_app.mjs", import.meta.url));
+const APP = join(import.meta.dirname, "processes/moving_app.mjs");
 const WAIT_MS = 180_000;
 const PASSWORD = "secret-of-redis";
 

@@ -1,12 +1,13 @@
 // Programs that run as processes. Those in Python, Ruby and Go are Debian's packages, because their versions are known.
+
 import { spawnSync } from "node:child_process";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { atEnd, freePorts, startProcess } from "@quorate/test-kit";
 import { expect } from "vitest";
 import type { Program, Run } from "./program.ts";
 import { begin } from "./tools.ts";
 
-const SOURCES = fileURLToPath(new URL("processes/", import.meta.url));
+const SOURCES = join(import.meta.dirname, "processes/");
 const PYTHON = "/usr/bin/python3";
 const EXPORTER = "prometheus-redis-exporter";
 /**

@@ -1,7 +1,7 @@
 // The steps of a command also limit its memory. Each case runs in a process of its own, because a full heap ends the process.
 
 import { execFile } from "node:child_process";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { promisify } from "node:util";
 import { LOADER } from "@quorate/test-kit";
 import { expect, it } from "vitest";
@@ -16,7 +16,7 @@ const HEAP_MB = 320;
 
 it.each(Object.keys(PRODUCTS))("a limit ends the command before the heap is full: %s", async (name) => {
   const loader = ["--conditions=@quorate/source", "--import", LOADER];
-  const script = fileURLToPath(new URL("run-product.ts", import.meta.url));
+  const script = join(import.meta.dirname, "run-product.ts");
   const { stdout } = await promisify(execFile)(process.execPath, [
     `--max-old-space-size=${HEAP_MB}`,
     ...loader,

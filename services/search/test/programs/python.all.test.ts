@@ -3,14 +3,13 @@
 import { execFile } from "node:child_process";
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { temporaryDirectory, WITH_LARGE_PROGRAMS } from "@quorate/test-kit";
 import { type ProcessCluster, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { beforeAll, expect, it } from "vitest";
 import { REDIS_PY_REASONS } from "./reasons.ts";
 
-const HERE = fileURLToPath(new URL(".", import.meta.url));
+const HERE = import.meta.dirname;
 const HOME = join(HERE, "../../../../.campaign/search-python");
 const PYTHON = join(HOME, "bin/python");
 const REDIS_PY = "8.2.1";

@@ -1,7 +1,8 @@
 // A tenant sends the worst inputs of all features to the lasting replica. It has no quota of steps.
 // After each round, the administrator drops the tenant, so that the samples of its pause show what stays behind.
+
 import { once } from "node:events";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { DEFAULT_LIMITS } from "@quorate/core";
 import { tokenHash } from "@quorate/server";
 import { pause, startProcess } from "@quorate/test-kit";
@@ -21,7 +22,7 @@ const CALM_CLIENT_BYTES = 4 * 2 ** 20;
 const ATTACKER = [
   "--conditions=@quorate/source",
   ...["--import", import.meta.resolve("tsx")],
-  fileURLToPath(new URL("attacker.ts", import.meta.url)),
+  join(import.meta.dirname, "attacker.ts"),
 ];
 
 export async function hostile({ journal, replicas, rng }: Soak): Promise<Workload> {

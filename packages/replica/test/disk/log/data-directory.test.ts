@@ -4,7 +4,6 @@ import { readdirSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { LOADER, temporaryDirectory } from "@quorate/test-kit";
 import { createLocalCluster } from "quorate/internals";
 import { describe, expect, it, onTestFinished } from "vitest";
@@ -289,7 +288,7 @@ describe("openDataDirectory", () => {
   it("opens the directory of a killed process with all durable records", async () => {
     const directory = await mkdtemp(join(tmpdir(), "quorate-data-"));
     const options = { ...CLUSTER, directory, durability: "fsync" as const, tuning: TUNING };
-    const program = fileURLToPath(new URL("hold-directory.ts", import.meta.url));
+    const program = join(import.meta.dirname, "hold-directory.ts");
     try {
       await createDataDirectory({ ...CLUSTER, directory });
       const child = spawn(process.execPath, ["--conditions=@quorate/source", "--import", LOADER, program, directory], {

@@ -3,7 +3,6 @@ import { statSync } from "node:fs";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
 import { MemoryStore, type Store, type Write } from "@quorate/machine";
 import { storeConformance } from "@quorate/machine/conformance";
 import { LOADER, scaled, usedBytes } from "@quorate/test-kit";
@@ -367,7 +366,7 @@ describe("LmdbStore", () => {
 
   it("has a complete commit after kill -9, not older than the last flushed one", async () => {
     const path = join(root, "killed");
-    const program = fileURLToPath(new URL("write-until-killed.ts", import.meta.url));
+    const program = join(import.meta.dirname, "write-until-killed.ts");
     for (let round = 0; round < scaled({ small: 1, all: 1, long: 3 }); round++) {
       const child = spawn(process.execPath, ["--conditions=@quorate/source", "--import", LOADER, program, path], {
         stdio: ["ignore", "pipe", "inherit"],

@@ -3,11 +3,11 @@
 
 import { type ChildProcess, spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
-import { fileURLToPath } from "node:url";
+import { join } from "node:path";
 import { endProcess, freePorts, RespClient, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 
 const installed = (version: string): string =>
-  fileURLToPath(new URL(`../../../../../.campaign/redis-${version}/bin/redis-server`, import.meta.url));
+  join(import.meta.dirname, `../../../../../.campaign/redis-${version}/bin/redis-server`);
 const INSTALLED = installed("7.4");
 
 /** The path of a Redis 8 server, for testing commands and clients that are newer than Redis 7.4. `.ci/install` installs it. */
@@ -15,9 +15,7 @@ export const REDIS_8: string = installed("8");
 export const hasRedis8: boolean = existsSync(REDIS_8);
 
 /** The path of the newest Valkey server. `.ci/install` installs it. */
-export const VALKEY: string = fileURLToPath(
-  new URL("../../../../../.campaign/valkey/bin/valkey-server", import.meta.url),
-);
+export const VALKEY: string = join(import.meta.dirname, "../../../../../.campaign/valkey/bin/valkey-server");
 
 /**
  * The reference server program: Redis 7.4 in the folder where `.ci/run` installs it, or else `redis-server` from the PATH. It is
