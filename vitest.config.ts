@@ -5,7 +5,7 @@ import { atScale } from "./packages/test-kit/src/scale.ts";
 import { SkippedTests } from "./packages/test-kit/src/skipped-tests.ts";
 import { TestOrder } from "./packages/test-kit/src/test-order.ts";
 import { TestTimes } from "./packages/test-kit/src/test-times.ts";
-import { vitePlugin as countedModules } from "./scripts/build/counted.mjs";
+import { vitePlugin as countedModules } from "./scripts/build/counted.ts";
 
 /** The test files for code that does no I/O. */
 const PURE = [
@@ -72,7 +72,7 @@ export default defineConfig({
     sequence: { sequencer: TestOrder },
     // Files of a worker share its process and modules: loading the replica for each file took a tenth of the time.
     isolate: false,
-    globalSetup: [`${KIT}/global-setup.mjs`],
+    globalSetup: [`scripts/testing/global-setup.ts`],
     setupFiles: [`${KIT}/setup.ts`],
     // Vitest's reporter comes last, so that a run ends with its result.
     reporters: atScale("all") ? [...details, "default"] : [new Progress(), ...details, "minimal"],

@@ -11,9 +11,9 @@ import { openShell, readPage } from "../packages/node/test/cli/page-shell.ts";
 import { followServerGuide } from "../packages/node/test/cli/server-guide.ts";
 import { THREAD, THREAD_FLAGS_IN_EXECUTABLE } from "../services/ledger/src/early-recovery.ts";
 import { buildArchives, HOST } from "./build/archive.ts";
-import { hashOfCounts } from "./build/counted.mjs";
+import { NODE_FLAGS } from "./build/bundle.ts";
+import { hashOfCounts } from "./build/counted.ts";
 import NODE from "./build/node-release.json" with { type: "json" };
-import { NODE_FLAGS } from "./bundle.mjs";
 
 const TEST_MS = 900_000;
 const POLL = { timeout: 120_000, interval: 200 };

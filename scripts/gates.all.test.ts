@@ -5,10 +5,10 @@ import { join, posix, relative } from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { workspacesOf } from "./build/workspaces.mjs";
+import { workspacesOf } from "./build/workspaces.ts";
 import * as campaigns from "./campaigns/campaigns.ts";
 import { MUTATIONS } from "./mutations/mutations.ts";
-import { FIRST_CHECK, firstCheckOf, partOf, REST } from "./testing/test-runs.mjs";
+import { FIRST_CHECK, firstCheckOf, partOf, REST } from "./testing/test-runs.ts";
 
 const ROOT = join(import.meta.dirname, "..");
 const git = (...args: string[]): string[] =>
@@ -29,7 +29,7 @@ const read = (path: string): string => readFileSync(join(ROOT, path), "utf8");
 
 it("each test file is in exactly one of the parts that .ci/run and .ci/run rest start", () => {
   const files = [...read(".ci/run").matchAll(/^[^#\n]* run_part \S+ (\w+)$/gm)].flatMap(([, part]) =>
-    spawnSync(process.execPath, ["scripts/testing/test-runs.mjs", part!], { cwd: ROOT, encoding: "utf8" }).stdout.match(
+    spawnSync(process.execPath, ["scripts/testing/test-runs.ts", part!], { cwd: ROOT, encoding: "utf8" }).stdout.match(
       /.+/g,
     ),
   );
@@ -73,7 +73,7 @@ describe("the tests of the servers and the cluster with each protocol", () => {
   });
 });
 
-it("npm test has a file of each package, and each entry of the lists in test-runs.mjs selects a file", () => {
+it("npm test has a file of each package, and each entry of the lists in test-runs.ts selects a file", () => {
   const unused = (starts: readonly string[], files: readonly string[]) =>
     starts.filter((start) => !files.some((path) => path.startsWith(start)));
   const packages = workspacesOf(ROOT).map(({ folder }) => `${folder}/`);

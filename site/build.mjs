@@ -14,7 +14,7 @@ import {
 import { basename, dirname, extname, join, relative } from "node:path";
 import { parseArgs } from "node:util";
 import { build, serve } from "vitepress";
-import { buildConsole } from "../scripts/build/console.mjs";
+import { buildConsole } from "../scripts/build/console.ts";
 
 const site = import.meta.dirname;
 const root = dirname(site);

@@ -1,7 +1,7 @@
 // The settings of VitePress. The sidebar comes from the index of the documentation.
 import { readFileSync } from "node:fs";
 import { posix } from "node:path";
-import { anchorOf } from "../scripts/docs/anchor.mjs";
+import { anchorOf } from "../scripts/docs/anchor.ts";
 
 export function configure({ base, outDir }) {
   const lesson = (text, name) => ({ text, link: `/learn/#/${name}`, target: "_self" });

@@ -1,6 +1,6 @@
 // The bundled `quorate` command, as users run it. A copy, so that all runs measure the same code.
 import { join } from "node:path";
-import { type Bundle, copyCommand } from "../../scripts/bundle.mjs";
+import { type Bundle, copyCommand } from "../../scripts/build/bundle.ts";
 
 export type { Bundle };
 

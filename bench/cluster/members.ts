@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { defaultCrash, type Genesis } from "@quorate/core";
 import { endProcess, startProcess } from "@quorate/test-kit";
 import { CONFIG_FILE, makeCluster } from "../../packages/node/src/config/new-cluster.ts";
-import { NODE_FLAGS } from "../../scripts/bundle.mjs";
+import { NODE_FLAGS } from "../../scripts/build/bundle.ts";
 import type { Bundle } from "./bundle.ts";
 import { now, pause } from "./load/clock.ts";
 import type { Network } from "./network.ts";

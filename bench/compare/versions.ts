@@ -3,7 +3,7 @@
 import { execFileSync } from "node:child_process";
 import { join } from "node:path";
 import { printAddress } from "@quorate/server";
-import { NODE_FLAGS } from "../../scripts/bundle.mjs";
+import { NODE_FLAGS } from "../../scripts/build/bundle.ts";
 import { copyBundle } from "../cluster/bundle.ts";
 import { medianOf } from "../cluster/median.ts";
 import { Members } from "../cluster/members.ts";

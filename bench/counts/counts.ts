@@ -3,8 +3,8 @@ import { execFile } from "node:child_process";
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
-import { esbuildPlugin as countedModules } from "../../scripts/build/counted.mjs";
-import { inOnePiece } from "../../scripts/bundle.mjs";
+import { inOnePiece } from "../../scripts/build/bundle.ts";
+import { esbuildPlugin as countedModules } from "../../scripts/build/counted.ts";
 import { ROOT } from "../cluster/bundle.ts";
 
 /** The work that one client operation, such as a write, causes on one member. Each figure is the mean over all members. */

@@ -2,8 +2,8 @@
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { esbuildPlugin as countedModules } from "../../scripts/build/counted.mjs";
-import { bundleOptions, inOnePiece } from "../../scripts/bundle.mjs";
+import { bundleOptions, inOnePiece } from "../../scripts/build/bundle.ts";
+import { esbuildPlugin as countedModules } from "../../scripts/build/counted.ts";
 import { ROOT } from "../cluster/bundle.ts";
 import type { LOADS } from "./counted-loads.ts";
 

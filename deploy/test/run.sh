@@ -56,7 +56,7 @@ build_image() {
 # Stands in for a patch release: the same program with another hash of its counts.
 build_patch() {
   local container counts
-  counts=$(node -e 'import("./scripts/build/counted.mjs").then(({ hashOfCounts }) => console.log(hashOfCounts()))')
+  counts=$(node -e 'import("./scripts/build/counted.ts").then(({ hashOfCounts }) => console.log(hashOfCounts()))')
   container=$(images from --pull-never localhost/quorate)
   grep -rlZF "$counts" "$(images mount "$container")/opt/quorate" | xargs -0 sed -i "s/$counts/0123456789abcdef/g"
   images commit -q --rm --format docker "$container" localhost/patch

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import type { Address } from "viem";
-import { artifactOf } from "../../services/ledger/contracts/compile.mjs";
+import { artifactOf } from "../../services/ledger/contracts/compile.ts";
 import { deployer } from "./cluster.ts";
 import type { Artifact, Connection, Contract } from "./connection.ts";
 

@@ -4,7 +4,7 @@ import { type ChildProcess, type IOType, spawn } from "node:child_process";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { atEnd, endProcess, endScope } from "@quorate/test-kit";
-import { bundleCommand } from "../../scripts/bundle.mjs";
+import { bundleCommand } from "../../scripts/build/bundle.ts";
 
 const QUORATE = await bundleCommand(join(import.meta.dirname, "../.."), "node");
 

@@ -4,7 +4,7 @@ import { createRequire } from "node:module";
 import { join } from "node:path";
 import { compileFunction } from "node:vm";
 import { build, type PluginBuild } from "esbuild";
-import { esbuildPlugin as countedModules } from "../../scripts/build/counted.mjs";
+import { esbuildPlugin as countedModules } from "../../scripts/build/counted.ts";
 import { type Edit, mutate } from "../../scripts/mutations/mutations.ts";
 import { ROOT } from "./coq.ts";
 import type * as sources from "./sources.ts";

@@ -5,7 +5,7 @@
 import { cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
-import { copyCommand, NODE_FLAGS } from "../bundle.mjs";
+import { copyCommand, NODE_FLAGS } from "./bundle.ts";
 import { fetchPackage, folderOf, type Lock, licencesOf, readLock, withDependencies } from "./locked-packages.ts";
 import NODE from "./node-release.json" with { type: "json" };
 import { run } from "./run.ts";
@@ -44,7 +44,7 @@ export async function buildArchives(
   architectures: readonly Architecture[],
 ): Promise<readonly string[]> {
   const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
-  run(process.execPath, [join(ROOT, "services/ledger/contracts/compile.mjs")]);
+  run(process.execPath, [join(ROOT, "services/ledger/contracts/compile.ts")]);
   const bundle = await copyCommand(ROOT);
   const scratch = mkdtempSync(join(tmpdir(), "quorate-build-"));
   try {

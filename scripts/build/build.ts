@@ -7,11 +7,11 @@
 // manifests have neither, so no setting of a user's bundler or compiler can select source files that the tarball lacks.
 import { cpSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { copyCommand } from "../bundle.mjs";
 import { ARCHITECTURES, type Architecture, buildArchives, HOST } from "./archive.ts";
-import { COPY, countedCode, isCounted } from "./counted.mjs";
+import { copyCommand } from "./bundle.ts";
+import { COPY, countedCode, isCounted } from "./counted.ts";
 import { npmPack, run } from "./run.ts";
-import { workspacesOf } from "./workspaces.mjs";
+import { workspacesOf } from "./workspaces.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const SOURCE_CONDITION = "@quorate/source";
@@ -31,8 +31,8 @@ export interface BuiltPackage {
 }
 
 export async function buildPackages(destination: string): Promise<readonly BuiltPackage[]> {
-  run(process.execPath, [join(ROOT, "scripts/build/console.mjs")]);
-  run(process.execPath, [join(ROOT, "services/ledger/contracts/compile.mjs")]);
+  run(process.execPath, [join(ROOT, "scripts/build/console.ts")]);
+  run(process.execPath, [join(ROOT, "services/ledger/contracts/compile.ts")]);
   const packages: BuiltPackage[] = [];
   for (const workspace of PUBLISHED) {
     const source = join(ROOT, workspace.folder);

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { scoped } from "./scoped-chunks.mjs";
+import { scoped } from "./scoped-chunks.ts";
 
 const CHUNK = `// The first line has no code.
 import {

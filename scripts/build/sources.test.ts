@@ -8,7 +8,7 @@ import { expect, it } from "vitest";
 const FILES = 10;
 const BUILD = `
   import { mkdirSync, writeFileSync } from "node:fs";
-  import { replaceFolder } from "${new URL("sources.mjs", import.meta.url).href}";
+  import { replaceFolder } from "${new URL("sources.ts", import.meta.url).href}";
   for (let round = 0; round < 200; round++) {
     const built = "built-" + process.pid;
     mkdirSync(built);

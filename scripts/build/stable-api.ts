@@ -7,7 +7,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isIdentifier, isSourceFile, isVariableDeclaration, type Node } from "typescript/ast";
 import { API, type Checker, ModuleKind, SymbolFlags, type Symbol as TypeSymbol } from "typescript/sync";
-import { workspacesOf } from "./workspaces.mjs";
+import { workspacesOf } from "./workspaces.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 

@@ -4,8 +4,8 @@ import { readFileSync } from "node:fs";
 import { join, relative, sep } from "node:path";
 import type { BuildOptions, Plugin } from "esbuild";
 import { instrument } from "../../packages/instrument/src/index.ts";
-import { countedCode, isCounted } from "../build/counted.mjs";
-import { bundleOptions } from "../bundle.mjs";
+import { bundleOptions } from "../build/bundle.ts";
+import { countedCode, isCounted } from "../build/counted.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const PROBE = join(ROOT, "packages/node/test/kernel/probe.ts");

@@ -15,7 +15,7 @@ import { appendFileSync, existsSync, mkdirSync, readFileSync, truncateSync, writ
 import { dirname, join } from "node:path";
 import { parseArgs } from "node:util";
 import { build } from "esbuild";
-import { bundleOptions } from "../bundle.mjs";
+import { bundleOptions } from "../build/bundle.ts";
 import * as campaigns from "./campaigns.ts";
 import { countedKernelOptions } from "./counted-kernel.ts";
 import { type Finished, finishedOf, leftOf, planSlices, readSeed, type Slice, sumCounts } from "./slices.ts";

@@ -5,7 +5,7 @@ import { cpSync, existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, write
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
-import { workspacesOf } from "../build/workspaces.mjs";
+import { workspacesOf } from "../build/workspaces.ts";
 
 export const ROOT = join(import.meta.dirname, "../..");
 /** The default timeout of one test run. A mutation can make a test loop forever. */

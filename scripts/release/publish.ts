@@ -2,7 +2,7 @@
 import { cpSync, readFileSync, writeFileSync } from "node:fs";
 import { basename, join } from "node:path";
 import { LEVEL_MAX } from "@quorate/core";
-import { workspacesOf } from "../build/workspaces.mjs";
+import { workspacesOf } from "../build/workspaces.ts";
 import { outputOf, ROOT, runScript, step } from "./steps.ts";
 import { CHART, checkReleased, ReleaseError } from "./versions.ts";
 

@@ -2,7 +2,7 @@ import { cpSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { workspacesOf } from "../build/workspaces.mjs";
+import { workspacesOf } from "../build/workspaces.ts";
 import { ROOT } from "./steps.ts";
 import { CHART, checkReleased, filesOfRelease, RELEASES_FILE } from "./versions.ts";
 

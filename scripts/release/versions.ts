@@ -1,7 +1,7 @@
 // Sets and checks the version in the files of the repository, and maintains the list of releases with their feature levels.
 import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
-import { workspacesOf } from "../build/workspaces.mjs";
+import { workspacesOf } from "../build/workspaces.ts";
 
 export interface Release {
   readonly version: string;

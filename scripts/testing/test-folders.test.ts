@@ -1,6 +1,6 @@
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { bundlesOfTests, CONTRACTS, foldersOfTests } from "./test-folders.mjs";
+import { bundlesOfTests, CONTRACTS, foldersOfTests } from "./test-folders.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const EVM = "packages/evm/test/programs";

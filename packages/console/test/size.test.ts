@@ -2,7 +2,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { expect, it } from "vitest";
-import { buildConsole } from "../../../scripts/build/console.mjs";
+import { buildConsole } from "../../../scripts/build/console.ts";
 
 it("the console loads at most 150 kB of compressed script, and 475 kB with all lessons", async () => {
   const folder = await buildConsole(join(import.meta.dirname, "../../.."));

@@ -1,5 +1,5 @@
 // The simulator as one module, for tests that run for minutes: they take a quarter less time than in hundreds of modules.
-// Made before the first test (packages/test-kit/src/global-setup.mjs).
+// Made before the first test (scripts/testing/global-setup.ts).
 import type * as simulator from "./piece.ts";
 
 const path = new URL("../.run/index.mjs", import.meta.url).href;

@@ -6,7 +6,7 @@ import type { ClusterReport } from "@quorate/client/api";
 import { atScale, waitUntil } from "@quorate/test-kit";
 import { describe, expect, it, vi } from "vitest";
 import { z } from "zod";
-import { buildConsole } from "../../../scripts/build/console.mjs";
+import { buildConsole } from "../../../scripts/build/console.ts";
 import { MemberFigures } from "../src/member-figures.ts";
 import { ROUTES } from "../src/routes.ts";
 import { type OpenServer, openServer, type Response } from "./open-server.ts";

@@ -6,7 +6,7 @@ import { type AbiValue, type Address, createdAddress, encodeAbi, encodeCall, typ
 import { freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { quorateCommand, startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
-import { artifactOf } from "../contracts/compile.mjs";
+import { artifactOf } from "../contracts/compile.ts";
 import { AWAY, addressOn, DAY, HOME, TOKEN } from "./module/contracts/world.ts";
 import { rpcWithRetries as rpc } from "./rpc.ts";
 import { type Fields, Wallet, word } from "./wallet.ts";

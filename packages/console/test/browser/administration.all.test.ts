@@ -5,7 +5,7 @@ import { atScale, RespClient, temporaryDirectory } from "@quorate/test-kit";
 import { startCluster } from "@quorate/test-kit/cluster";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
-import { buildConsole } from "../../../../scripts/build/console.mjs";
+import { buildConsole } from "../../../../scripts/build/console.ts";
 import { findChromium } from "../../../client/test/browser/chromium.ts";
 import { ConsolePage, LocalCluster, openBrowser, WAIT_MS } from "./open-console.ts";
 

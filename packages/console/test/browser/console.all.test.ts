@@ -10,7 +10,7 @@ import { atEnd, atScale, startProcess, temporaryDirectory } from "@quorate/test-
 import { quorateCommand } from "@quorate/test-kit/process-cluster";
 import type { Browser } from "playwright-core";
 import { afterEach, beforeAll, describe, expect, it } from "vitest";
-import { buildConsole } from "../../../../scripts/build/console.mjs";
+import { buildConsole } from "../../../../scripts/build/console.ts";
 import { findChromium } from "../../../client/test/browser/chromium.ts";
 import { ConsolePage, LocalCluster, openBrowser } from "./open-console.ts";
 

@@ -3,7 +3,7 @@ import { decodeAbi, encodeAbi, encodeCall, fromHex, toHex } from "@quorate/evm";
 import { VALIDATORS } from "@quorate/ledger/stake";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
-import { artifactOf } from "../../../../services/ledger/contracts/compile.mjs";
+import { artifactOf } from "../../../../services/ledger/contracts/compile.ts";
 import { rpc } from "../../../../services/ledger/test/rpc.ts";
 import { ledgerOf, Wallet } from "../../../../services/ledger/test/wallet.ts";
 import { findChromium } from "../../../client/test/browser/chromium.ts";

@@ -3,7 +3,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { temporaryDirectory } from "@quorate/test-kit";
 import { describe, expect, it } from "vitest";
-import { NODE_FLAGS } from "../../../../scripts/bundle.mjs";
+import { NODE_FLAGS } from "../../../../scripts/build/bundle.ts";
 import { EXIT } from "../../src/cli/base/exit-code.ts";
 
 const unitOf = (name: string): string =>

@@ -3,7 +3,7 @@ import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { atEnd } from "@quorate/test-kit";
 import type { ProcessCluster } from "@quorate/test-kit/process-cluster";
-import { inOnePiece } from "../../../../scripts/bundle.mjs";
+import { inOnePiece } from "../../../../scripts/build/bundle.ts";
 
 const root = join(import.meta.dirname, "../../../..");
 

@@ -3,7 +3,7 @@ import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { instrument } from "@quorate/instrument";
 import { expect, it } from "vitest";
-import { isCounted } from "../../../../scripts/build/counted.mjs";
+import { isCounted } from "../../../../scripts/build/counted.ts";
 
 const SOURCES = join(import.meta.dirname, "../../../machine/src");
 const PAGE = readFileSync(new URL("../../../../docs/architecture.md", import.meta.url), "utf8");

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { LEVEL_MAX } from "@quorate/core";
 import { atEnd } from "@quorate/test-kit";
 import type { Plugin } from "esbuild";
-import { bundleOptions, inOnePiece } from "../../../../scripts/bundle.mjs";
+import { bundleOptions, inOnePiece } from "../../../../scripts/build/bundle.ts";
 
 const root = join(import.meta.dirname, "../../../..");
 

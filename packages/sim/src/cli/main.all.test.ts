@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { bundleCommand } from "../../../../scripts/bundle.mjs";
+import { bundleCommand } from "../../../../scripts/build/bundle.ts";
 import { describeError, EXIT, exitCodeOf } from "./exit-code.ts";
 import { replayLive, runLive } from "./live.ts";
 import { main } from "./main.ts";

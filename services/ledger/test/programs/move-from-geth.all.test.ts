@@ -6,7 +6,7 @@ import { type AbiValue, encodeAbi, encodeCall, toHex } from "@quorate/evm";
 import { scaled, WITH_LARGE_PROGRAMS, waitUntil } from "@quorate/test-kit";
 import { startProcessCluster } from "@quorate/test-kit/process-cluster";
 import { expect, it } from "vitest";
-import { artifactOf } from "../../contracts/compile.mjs";
+import { artifactOf } from "../../contracts/compile.ts";
 import { Guide } from "../ledger-migration.ts";
 import { rpc, rpcWithRetries } from "../rpc.ts";
 import { CHAIN_ID, type Signed, Wallet, word } from "../wallet.ts";

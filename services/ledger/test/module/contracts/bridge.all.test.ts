@@ -19,7 +19,7 @@ import {
 import { waitUntil } from "@quorate/test-kit";
 import { clusterOf } from "@quorate/test-kit/driver";
 import { describe, expect, it } from "vitest";
-import { artifactOf } from "../../../contracts/compile.mjs";
+import { artifactOf } from "../../../contracts/compile.ts";
 import { certifiedValue, committeeValue, GATEWAY_ARGUMENTS, HAND_OVER, RENEW } from "../../../src/bridge/gateway.ts";
 import { deployGateways, openGateways, presentCheckpoint, Relayer } from "../../../src/bridge/index.ts";
 import { TRANSFER } from "../../../src/bridge/reconcile.ts";

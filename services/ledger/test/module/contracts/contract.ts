@@ -1,6 +1,6 @@
 // Contracts on a machine with stake.
 import { type AbiValue, type Address, decodeAbi, encodeAbi, encodeCall, fromHex, type Hex, toHex } from "@quorate/evm";
-import { artifactOf } from "../../../contracts/compile.mjs";
+import { artifactOf } from "../../../contracts/compile.ts";
 import { type Artifact, errorIn } from "../../../src/artifacts.ts";
 import { recipientFailureIn } from "../../../src/bridge/gateway.ts";
 import type { StakeDriver } from "../stake/driver.ts";

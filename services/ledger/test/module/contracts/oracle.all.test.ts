@@ -2,7 +2,7 @@
 import { encodeAbi, fromBigInt, fromHex, hashSignature, keccak, Signer, toHex } from "@quorate/evm";
 import * as fc from "fast-check";
 import { beforeEach, expect, it } from "vitest";
-import { artifactOf } from "../../../contracts/compile.mjs";
+import { artifactOf } from "../../../contracts/compile.ts";
 import { CHAIN_ID, word } from "../../wallet.ts";
 import { StakeDriver } from "../stake/driver.ts";
 import { Contract } from "./contract.ts";

@@ -15,7 +15,7 @@ import {
 } from "@quorate/evm";
 import { fastDigester, MemoryStore, printReply, restoreAsNew } from "@quorate/machine";
 import { clusterOf } from "@quorate/test-kit/driver";
-import { artifactOf } from "../../../contracts/compile.mjs";
+import { artifactOf } from "../../../contracts/compile.ts";
 import {
   CHECKPOINT,
   certifiedValue,

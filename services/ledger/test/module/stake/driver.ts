@@ -14,7 +14,7 @@ import {
 } from "@quorate/evm";
 import { printReply } from "@quorate/machine";
 import { clusterOf, type DriveOptions, Driver } from "@quorate/test-kit/driver";
-import { artifactOf } from "../../../contracts/compile.mjs";
+import { artifactOf } from "../../../contracts/compile.ts";
 import { readSettings } from "../../../src/genesis.ts";
 import { createLedgerModule } from "../../../src/module/index.ts";
 import type { Duty, RawHeader, StakeReport, TermReport } from "../../../src/module/stake/index.ts";

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { SEED, scaled } from "@quorate/test-kit";
 import { expect, it } from "vitest";
-import { artifactOf } from "../../../contracts/compile.mjs";
+import { artifactOf } from "../../../contracts/compile.ts";
 import { STAKE_TOTAL, type StakeRule } from "../../../src/module/stake/selection.ts";
 import type { WorldOptions } from "../contracts/world.ts";
 import { simulateEconomy } from "./economy.ts";

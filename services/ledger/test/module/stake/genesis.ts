@@ -1,6 +1,6 @@
 // Candidates and a genesis for tests, and calls of the contract.
 import { type AbiValue, type Certificate, encodeCall, fromBigInt, type Hex, toHex } from "@quorate/evm";
-import { artifactOf } from "../../../contracts/compile.mjs";
+import { artifactOf } from "../../../contracts/compile.ts";
 import { Attester, VALIDATORS } from "../../../src/module/stake/index.ts";
 import { ledgerOf, Wallet } from "../../wallet.ts";
 

@@ -1,7 +1,7 @@
 // The contract `Governance` as the owner of a ledger with stake.
 import assert from "node:assert/strict";
 import { type AbiValue, type Address, encodeCall, type Hex, keccak, toHex } from "@quorate/evm";
-import { artifactOf } from "../../../contracts/compile.mjs";
+import { artifactOf } from "../../../contracts/compile.ts";
 import { VALIDATORS } from "../../../src/module/stake/index.ts";
 import type { Wallet } from "../../wallet.ts";
 import { Contract } from "../contracts/contract.ts";

@@ -7,7 +7,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import type { MachineConfig } from "@quorate/machine";
 import { build } from "esbuild";
-import { esbuildPlugin as countedModules } from "../../../../../scripts/build/counted.mjs";
+import { esbuildPlugin as countedModules } from "../../../../../scripts/build/counted.ts";
 
 export type Step =
   | { readonly kind: "command" | "query"; readonly words: readonly string[]; readonly user?: string }

@@ -1,10 +1,10 @@
 // Builds the console into static files, packages/node/console, which replicas serve. They are rebuilt if a source is newer.
 import { copyFileSync, existsSync, readFileSync, statSync, writeFileSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
-import { newestSource, replaceFolder } from "./sources.mjs";
+import { basename, join } from "node:path";
+import { newestSource, replaceFolder } from "./sources.ts";
 
 /** Builds the web console unless it is up to date. Returns the folder with `index.html` and the files that it loads. */
-export async function buildConsole(root) {
+export async function buildConsole(root: string): Promise<string> {
   const home = join(root, "packages/console");
   const folder = join(root, "packages/node/console");
   const page = join(folder, "index.html");
@@ -29,14 +29,15 @@ export async function buildConsole(root) {
     metafile: true,
     logLevel: "warning",
   });
-  const main = Object.entries(metafile.outputs).find(([, { entryPoint }]) => entryPoint?.endsWith("main.tsx"));
+  const outputs = Object.entries(metafile.outputs);
+  const [script, { cssBundle }] = outputs.find(([, { entryPoint }]) => entryPoint?.endsWith("main.tsx"))!;
   const html = readFileSync(join(home, "src/index.html"), "utf8")
-    .replace("main.tsx", basename(main[0]))
-    .replace("style.css", basename(main[1].cssBundle));
+    .replace("main.tsx", basename(script))
+    .replace("style.css", basename(cssBundle!));
   copyFileSync(join(home, "src/icon.svg"), join(temporary, "icon.svg"));
   writeFileSync(join(temporary, "index.html"), html);
   replaceFolder(folder, temporary);
   return folder;
 }
 
-if (import.meta.main) await buildConsole(join(dirname(process.argv[1]), "../.."));
+if (import.meta.main) await buildConsole(join(import.meta.dirname, "../.."));

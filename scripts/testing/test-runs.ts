@@ -1,10 +1,10 @@
 // Decides which test files belong to `npm test`, to `.ci/run` and to `.ci/run rest`. The lists contain the beginnings of paths. A
-// file that no list names runs in `.ci/run`. Plain JavaScript, because it runs before anything is installed.
+// file that no list names runs in `.ci/run`. It imports no package, because it runs before any is installed.
 //
-//   node scripts/testing/test-runs.mjs PART     prints the files of one part of the CI
+//   node scripts/testing/test-runs.ts PART     prints the files of one part of the CI
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { testsIn } from "./test-folders.mjs";
+import { testsIn } from "./test-folders.ts";
 
 /**
  * The quick files that `npm test` runs in addition to the unit tests, which are in the folders `src`. They show that each package
@@ -104,16 +104,16 @@ const SAMPLED = ["packages/sim/test/", "packages/node/test/kernel/"];
 /** The test of the recorded counts, whose allocations hold for one version of Node.js only. */
 const COUNTS = "bench/counts/counts.all.test.ts";
 
-const isIn = (list, path) => list.some((start) => path.startsWith(start));
-const isQuick = (path) => !path.endsWith(".all.test.ts");
+const isIn = (list: readonly string[], path: string): boolean => list.some((start) => path.startsWith(start));
+const isQuick = (path: string): boolean => !path.endsWith(".all.test.ts");
 
 /** Returns the files that `npm test` runs without arguments. */
-export function firstCheckOf(root) {
+export function firstCheckOf(root: string): string[] {
   return testsIn(root, "").filter((path) => isQuick(path) && (path.includes("/src/") || isIn(FIRST_CHECK, path)));
 }
 
 /** Returns the one part of the CI that runs a file. The parts `small` and `all` have the names of their sizes. */
-export function partOf(root, path) {
+export function partOf(root: string, path: string): "small" | "counts" | "all" | "rest" {
   if (path === COUNTS) return "counts";
   if (isIn(REST, path)) return "rest";
   if (!isQuick(path)) return "all";

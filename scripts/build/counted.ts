@@ -1,13 +1,15 @@
 // Defines which files of the workspace are counted (instrumented to count their work), and compiles them. The bundles, the
-// published packages and the tests all get their counted code from here, so that they have the same counts. This file is plain
-// JavaScript, because `npm start` runs it without a loader.
+// published packages and the tests all get their counted code from here, so that they have the same counts.
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
-import { createRequire } from "node:module";
+import { createRequire, type LoadHookSync } from "node:module";
 import { dirname, join, posix, relative, sep } from "node:path";
 import { fileURLToPath } from "node:url";
 import { threadId } from "node:worker_threads";
-import { workspacesOf } from "./workspaces.mjs";
+import type { Plugin } from "esbuild";
+import type { Plugin as VitePlugin } from "vitest/config";
+import type { Instrumented, instrument } from "../../packages/instrument/src/instrument.ts";
+import { type Workspace, workspacesOf } from "./workspaces.ts";
 
 const ROOT = join(import.meta.dirname, "../..");
 const TOOL = join(ROOT, "packages/instrument");
@@ -46,19 +48,21 @@ const SHARED =
 const HOSTS = /^packages\/(core|counters|evm|instrument|machine)\/src\//;
 const COUNTS_FILE = "packages/machine/src/features/members/counts.ts";
 
+/** The suffix of the counted copy of a helper that the kernel also uses. */
 export const COPY = "?counted";
 
-const nameOf = (path) => relative(ROOT, path).replaceAll(sep, "/");
+const nameOf = (path: string): string => relative(ROOT, path).replaceAll(sep, "/");
 
-export function isCounted(path, suffix = "") {
+/** Whether the file is counted if it is imported with this suffix. */
+export function isCounted(path: string, suffix = ""): boolean {
   const name = nameOf(path);
   return suffix === COPY ? SHARED.test(name) : COUNTED.test(name) && !NOT_COUNTED.test(name);
 }
 
-const hashOf = (...texts) => createHash("sha256").update(texts.join("\0")).digest("hex");
+const hashOf = (...texts: string[]): string => createHash("sha256").update(texts.join("\0")).digest("hex");
 
 /** Replaces a file atomically, because another process may read or write the same file at the same time. */
-function replaceFile(path, text) {
+function replaceFile(path: string, text: string): void {
   const temporary = `${path}.${process.pid}-${threadId}`;
   mkdirSync(dirname(path), { recursive: true });
   writeFileSync(temporary, text);
@@ -69,38 +73,41 @@ function replaceFile(path, text) {
  * Returns the cached text for this name and version. On a cache miss, calls `make` and stores the result in a file, which other
  * processes can use too.
  */
-function kept(name, version, make) {
+function kept(name: string, version: string, make: () => string): string {
   const path = join(TOOL, ".run", name);
   const head = `//${version}\n`;
   try {
     const text = readFileSync(path, "utf8");
     if (text.startsWith(head)) return text.slice(head.length);
   } catch (error) {
-    if (error.code !== "ENOENT") throw error;
+    if ((error as NodeJS.ErrnoException).code !== "ENOENT") throw error;
   }
   const text = make();
   replaceFile(path, head + text);
   return text;
 }
 
-let toolVersion;
-let tool;
+interface Tool {
+  readonly instrument: typeof instrument;
+}
 
-function versionOfTool() {
+let toolVersion: string | undefined;
+let tool: Tool | undefined;
+
+function versionOfTool(): string {
   const sources = readdirSync(join(TOOL, "src")).map((name) => join(TOOL, "src", name));
   const paths = [...sources.sort(), import.meta.filename, join(ROOT, "package-lock.json")];
   return hashOf(ROOT, ...paths.map((path) => readFileSync(path, "utf8")));
 }
 
 /**
- * Loads the tool that inserts the work counters into source code. The tool is written in TypeScript, which this script cannot
- * load directly, so it is bundled first. The bundle includes its libraries, because `require` fails for an ES module
- * that the program is importing at the same time.
+ * Loads the tool that inserts the work counters into source code. It is bundled with its libraries first, because `require`
+ * fails for an ES module that the program is importing at the same time.
  */
-function loadTool() {
+function loadTool(): Tool {
   const options = { bundle: true, format: "cjs", platform: "node", external: ["esbuild"], write: false };
   const entryPoints = [join(TOOL, "src/instrument.ts")];
-  kept("tool.cjs", toolVersion, () => require("esbuild").buildSync({ ...options, entryPoints }).outputFiles[0].text);
+  kept("tool.cjs", toolVersion!, () => require("esbuild").buildSync({ ...options, entryPoints }).outputFiles[0].text);
   return require(join(TOOL, ".run/tool.cjs"));
 }
 
@@ -108,24 +115,27 @@ function loadTool() {
  * Returns the hash of all code that can change a count. Even a comment changes it. That is harmless, because replicas with different
  * hashes only turn their counters off until they have the same one.
  */
-export function hashOfCounts() {
-  const sourcesOf = ({ folder }) =>
-    readdirSync(join(ROOT, folder, "src"), { recursive: true }).map((name) => join(ROOT, folder, "src", name));
+export function hashOfCounts(): string {
+  const sourcesOf = ({ folder }: Workspace): string[] =>
+    readdirSync(join(ROOT, folder, "src"), { recursive: true, encoding: "utf8" }).map((name) =>
+      join(ROOT, folder, "src", name),
+    );
   const names = workspacesOf(ROOT)
     .flatMap(sourcesOf)
     .filter((path) => /(?<!\.test)\.ts$/.test(path) && (isCounted(path) || HOSTS.test(nameOf(path))))
     .map(nameOf);
-  const textOf = (name) => readFileSync(join(ROOT, name), "utf8").replaceAll("\r", "");
-  return hashOf(...[...names.sort(), "scripts/build/counted.mjs", "package-lock.json"].map(textOf)).slice(0, 16);
+  const textOf = (name: string): string => readFileSync(join(ROOT, name), "utf8").replaceAll("\r", "");
+  return hashOf(...[...names.sort(), "scripts/build/counted.ts", "package-lock.json"].map(textOf)).slice(0, 16);
 }
 
-export function countedCode(path) {
+/** Returns the counted JavaScript of a file, and its source map. Throws if the file cannot be counted. */
+export function countedCode(path: string): Instrumented {
   const name = nameOf(path);
   const text = readFileSync(path, "utf8");
   const source = name === COUNTS_FILE ? text.replace(/0{16}/, hashOfCounts()) : text;
   const compile = () => {
-    const isShared = (specifier) => SHARED.test(posix.join(posix.dirname(name), specifier));
-    const relativeSpecifierOf = (specifier) => (isShared(specifier) ? specifier + COPY : specifier);
+    const isShared = (specifier: string): boolean => SHARED.test(posix.join(posix.dirname(name), specifier));
+    const relativeSpecifierOf = (specifier: string): string => (isShared(specifier) ? specifier + COPY : specifier);
     tool ??= loadTool();
     return JSON.stringify(
       tool.instrument(source, {
@@ -141,11 +151,11 @@ export function countedCode(path) {
   return JSON.parse(kept(`${name}.json`, hashOf(toolVersion, source), compile));
 }
 
-function withInlineMap({ code, map }) {
+function withInlineMap({ code, map }: Instrumented): string {
   return `${code}\n//# sourceMappingURL=data:application/json;base64,${Buffer.from(map).toString("base64")}\n`;
 }
 
-export const esbuildPlugin = {
+export const esbuildPlugin: Plugin = {
   name: "counted-modules",
   setup(build) {
     build.onLoad({ filter: /\.ts$/ }, ({ path, suffix }) =>
@@ -154,12 +164,12 @@ export const esbuildPlugin = {
   },
 };
 
-function countedModule(id) {
-  const [path, suffix] = id.split(/(?=\?)/);
+function countedModule(id: string): Instrumented | undefined {
+  const [path = "", suffix] = id.split(/(?=\?)/);
   return isCounted(path, suffix) ? countedCode(path) : undefined;
 }
 
-export const vitePlugin = {
+export const vitePlugin: VitePlugin = {
   name: "counted-modules",
   enforce: "pre",
   load: countedModule,
@@ -168,7 +178,7 @@ export const vitePlugin = {
 };
 
 /** Returns the JavaScript of a file that is not counted. That of the workspace is cached, so that no later process compiles it. */
-function plainCode(path) {
+function plainCode(path: string): string {
   const source = readFileSync(path, "utf8");
   const options = { loader: "ts", target: "node26", sourcefile: path, sourcemap: "inline", sourcesContent: false };
   const compile = () => require("esbuild").transformSync(source, options).code;
@@ -181,9 +191,9 @@ function plainCode(path) {
  * The `load` hook for the module loader of Node.js, which loader.mjs registers. It compiles TypeScript, with counters if the file
  * must be counted code. It leaves all other files to the next hook.
  */
-export function load(url, context, nextLoad) {
+export const load: LoadHookSync = (url, context, nextLoad) => {
   const path = url.startsWith("file:") ? fileURLToPath(url) : "";
   if (!path.endsWith(".ts")) return nextLoad(url, context);
   const source = isCounted(path, new URL(url).search) ? withInlineMap(countedCode(path)) : plainCode(path);
   return { format: "module", source, shortCircuit: true };
-}
+};

@@ -2,38 +2,44 @@
 // has left a process or a temporary file behind.
 //
 // Every process of the run inherits a TMPDIR that is unique to the run. That is how leftovers are found, and distinguished from
-// those of another run. This file is plain JavaScript, because Vitest loads it with Node's own loader for some projects.
+// those of another run.
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
 import { tmpdir, userInfo } from "node:os";
 import { join, relative } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
-import { copyCommand, inOnePiece } from "../../../scripts/bundle.mjs";
-import { bundlesOfTests } from "../../../scripts/testing/test-folders.mjs";
+import type { TestProject } from "vitest/node";
+import { copyCommand, inOnePiece } from "../build/bundle.ts";
+import { bundlesOfTests } from "./test-folders.ts";
 
 /** The time that processes get to exit after the tests, before they count as leftovers. */
 const STOP_MS = 5_000;
+
+interface LeftProcess {
+  readonly pid: number;
+  readonly words: string;
+}
 
 /**
  * Bundles the simulator and the `quorate` program if the selected tests need them, and creates the temporary directory of this
  * test run. Returns the teardown function, which runs after the tests.
  */
-export async function setup({ vitest }) {
+export async function setup({ vitest }: TestProject): Promise<(() => Promise<void>) | undefined> {
   // Vitest calls this once per project.
-  if (process.env.TEST_COMMAND !== undefined) return undefined;
-  const root = join(import.meta.dirname, "../../..");
+  if (process.env["TEST_COMMAND"] !== undefined) return undefined;
+  const root = join(import.meta.dirname, "../..");
   const tests = vitest.state.getPaths().map((path) => relative(root, path));
   const bundles = bundlesOfTests(root, tests);
   if (bundles.includes("simulator"))
     await inOnePiece(root, "packages/sim/test/piece.ts", { outfile: join(root, "packages/sim/.run/index.mjs") });
   const command = bundles.includes("command") ? await copyCommand(root) : undefined;
-  process.env.TEST_COMMAND = command?.entry ?? "";
+  process.env["TEST_COMMAND"] = command?.entry ?? "";
   const directory = mkdtempSync(join(tmpdir(), "quorate-test-"));
   // tsx keeps translated files here. It ignores a symbolic link to the cache of other runs, and then translates in each process.
   // All processes of the run keep their compiled code here too, which saves a quarter of each start of
   // `quorate`. Both caches are removed with the directory.
   const caches = [`tsx-cache-${userInfo().uid}`, "node-compile-cache"];
-  process.env.TMPDIR = directory;
-  process.env.NODE_COMPILE_CACHE = join(directory, "node-compile-cache");
+  process.env["TMPDIR"] = directory;
+  process.env["NODE_COMPILE_CACHE"] = join(directory, "node-compile-cache");
   return async () => {
     const processes = await leftProcesses(directory);
     for (const { pid } of processes) process.kill(pid, "SIGKILL");
@@ -51,11 +57,11 @@ export async function setup({ vitest }) {
  * Lists the first few paths in a temporary folder that the tests have left behind. They help to identify the test that created
  * the folder.
  */
-function contentOf(path) {
+function contentOf(path: string): string {
   return statSync(path).isDirectory() ? readdirSync(path, { recursive: true }).slice(0, 8).join(", ") : "a file";
 }
 
-async function leftProcesses(directory) {
+async function leftProcesses(directory: string): Promise<readonly LeftProcess[]> {
   for (const deadline = performance.now() + STOP_MS; ; await pause(50)) {
     const found = processesOf(directory);
     if (found.length === 0 || performance.now() > deadline) return found;
@@ -66,7 +72,7 @@ async function leftProcesses(directory) {
  * Returns the processes whose TMPDIR variable is `directory` or a path below it, which means that this test run has started them.
  * It leaves out the children of this process, which are Vitest's workers. It finds processes only on Linux.
  */
-function processesOf(directory) {
+function processesOf(directory: string): readonly LeftProcess[] {
   if (!existsSync("/proc/self/environ")) return [];
   return readdirSync("/proc").flatMap((name) => {
     try {

@@ -1,9 +1,20 @@
-// Compiles the contracts into `../artifacts`, unless the files there come from the same sources. Plain JavaScript, because
-// `scripts/ensure.mjs` runs it.
+// Compiles the contracts into `../artifacts`, unless the files there come from the same sources.
 import { createHash } from "node:crypto";
 import { existsSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import { dirname, join } from "node:path";
+
+export interface Artifact {
+  readonly abi: readonly object[];
+  readonly bytecode: `0x${string}`;
+  readonly deployedBytecode: `0x${string}`;
+}
+
+interface Problem {
+  readonly severity: string;
+  readonly errorCode: string;
+  readonly formattedMessage: string;
+}
 
 const require = createRequire(import.meta.url);
 const HERE = import.meta.dirname;
@@ -16,7 +27,7 @@ const NAMES = ["Validators", "Governance", "LightClient", "Gateway", "TokenVault
  * The third-party contracts that Ethereum's tools expect, given as their creation bytecode. The constructor of each one only
  * returns the rest of that bytecode, so the deployed code is the part from the byte offset `start` on.
  */
-const PUBLISHED = {
+const PUBLISHED: Record<string, () => { bytecode: `0x${string}`; start: number }> = {
   Multicall3: () => ({
     bytecode: require(join(HERE, "node_modules/viem/_cjs/constants/contracts.js")).multicall3Bytecode,
     start: 32,
@@ -28,23 +39,25 @@ const PUBLISHED = {
   },
 };
 
-function published(name) {
-  const { bytecode, start } = PUBLISHED[name]();
+function published(name: string): Artifact {
+  const { bytecode, start } = PUBLISHED[name]!();
   return { abi: [], bytecode, deployedBytecode: `0x${bytecode.slice(2 + 2 * start)}` };
 }
 
-const read = (path) => readFileSync(path, "utf8");
+const read = (path: string): string => readFileSync(path, "utf8");
 
 /** Compiles the contract `name` from Solidity source, which may import the files of this folder and of OpenZeppelin. */
-function compile(name, content) {
+function compile(name: string, content: string): Artifact {
   const file = `${name}.sol`;
   const outputSelection = { [file]: { [name]: ["abi", "evm.bytecode.object", "evm.deployedBytecode.object"] } };
   const settings = { optimizer: { enabled: true }, evmVersion: "osaka", outputSelection };
   const input = JSON.stringify({ language: "Solidity", sources: { [file]: { content } }, settings });
-  const find = (path) => ({ contents: read(path.startsWith("@") ? require.resolve(path) : join(HERE, path)) });
+  const find = (path: string) => ({ contents: read(path.startsWith("@") ? require.resolve(path) : join(HERE, path)) });
   const { contracts, errors = [] } = JSON.parse(require("solc").compile(input, { import: find }));
   // A contract above the limit of 24,576 bytes is only a warning.
-  const problems = errors.filter(({ severity, errorCode }) => severity === "error" || errorCode === "5574");
+  const problems = (errors as Problem[]).filter(
+    ({ severity, errorCode }) => severity === "error" || errorCode === "5574",
+  );
   if (problems.length > 0) throw new Error(problems.map(({ formattedMessage }) => formattedMessage).join(""));
   const { abi, evm } = contracts[file][name];
   return { abi, bytecode: `0x${evm.bytecode.object}`, deployedBytecode: `0x${evm.deployedBytecode.object}` };
@@ -54,8 +67,8 @@ function compile(name, content) {
  * Returns the compiled form (artifact) of the Solidity contract `name`. The contract is one of this folder or, if `source` is
  * given, is in that source code. The result is cached on disk until the sources change.
  */
-export function artifactOf(name, source) {
-  const inputs = readdirSync(HERE).filter((file) => /\.(sol|mjs|json)$/.test(file));
+export function artifactOf(name: string, source?: string): Artifact {
+  const inputs = readdirSync(HERE).filter((file) => /\.(sol|ts|json)$/.test(file));
   const sources = inputs.sort().reduce((hash, file) => hash.update(read(join(HERE, file))), createHash("sha256"));
   const sourceHash = sources.update(source ?? "").digest("hex");
   const path = source === undefined ? join(ARTIFACTS, `${name}.json`) : join(CACHE, `${sourceHash}-${name}.json`);

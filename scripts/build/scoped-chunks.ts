@@ -5,9 +5,9 @@
 // that a name is never assigned again.
 import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { parse } from "acorn";
+import { type AnyNode, type ExportSpecifier, type Identifier, type ImportDeclaration, type Node, parse } from "acorn";
 
-export function scopeChunks(folder) {
+export function scopeChunks(folder: string): void {
   for (const name of readdirSync(folder).filter((each) => each.endsWith(".mjs")))
     writeFileSync(join(folder, name), scoped(readFileSync(join(folder, name), "utf8")));
 }
@@ -18,20 +18,20 @@ export function scopeChunks(folder) {
  *
  * All code keeps its line, and after the first line also its column. So the source map stays valid.
  */
-export function scoped(code) {
+export function scoped(code: string): string {
   const { body } = parse(code, { ecmaVersion: "latest", sourceType: "module" });
-  const exports = body.find(({ type }) => type === "ExportNamedDeclaration");
+  const exports = body.find((node) => node.type === "ExportNamedDeclaration");
   // Only the entry has code and no exports. It runs once, and uses `await` at its top level.
   if (exports === undefined) return code;
-  const imports = body.filter(({ type }) => type === "ImportDeclaration");
-  const parameters = imports.flatMap(localNamesOf);
-  const results = localNamesOf(exports);
+  const imports = body.filter((node) => node.type === "ImportDeclaration");
+  const parameters = imports.flatMap(({ specifiers }) => specifiers.map(localNameOf));
+  const results = exports.specifiers.map(localNameOf);
   const assigned = assignedInFunctions(body);
   const changing = results.find((name) => assigned.has(name));
   if (changing !== undefined)
     throw new Error(`the exported variable ${changing} changes; export an object or a function instead`);
 
-  const textOf = ({ start, end }) => code.slice(start, end);
+  const textOf = ({ start, end }: Node): string => code.slice(start, end);
   let inner = "";
   let at = 0;
   for (const statement of [...imports, exports]) {
@@ -48,41 +48,49 @@ export function scoped(code) {
   ].join("\n");
 }
 
-const localNamesOf = ({ specifiers }) => specifiers.map(({ local }) => local.name);
+const localNameOf = ({ local }: ImportDeclaration["specifiers"][number] | ExportSpecifier): string =>
+  (local as Identifier).name;
 
-const blank = (text) => Array.from(text.split("\n"), (line) => " ".repeat(line.length)).join("\n");
+const blank = (text: string): string => Array.from(text.split("\n"), (line) => " ".repeat(line.length)).join("\n");
 
-/** For each kind of node that assigns variables, the field with its target. */
-const TARGETS = new Map([
-  ["AssignmentExpression", "left"],
-  ["UpdateExpression", "argument"],
-  ["ForInStatement", "left"],
-  ["ForOfStatement", "left"],
-]);
 /** The kinds of nodes whose code can run after the chunk has loaded. */
 const DEFERRED = new Set(["FunctionDeclaration", "FunctionExpression", "ArrowFunctionExpression", "ClassBody"]);
 
 /** Returns the names that functions assign. It ignores scopes, because esbuild gives no inner variable a top-level name. */
-function assignedInFunctions(statements) {
-  const names = new Set();
-  const visit = (node, isDeferred) => {
-    if (isDeferred && TARGETS.has(node.type)) for (const name of namesIn(node[TARGETS.get(node.type)])) names.add(name);
+function assignedInFunctions(statements: readonly AnyNode[]): ReadonlySet<string> {
+  const names = new Set<string>();
+  const visit = (node: AnyNode, isDeferred: boolean): void => {
+    if (isDeferred) for (const name of namesIn(targetOf(node))) names.add(name);
     const areChildrenDeferred = isDeferred || DEFERRED.has(node.type);
-    for (const child of Array.isArray(node) ? node : Object.values(node))
+    for (const child of Object.values(node).flat())
       if (typeof child === "object" && child !== null) visit(child, areChildrenDeferred);
   };
-  visit(statements, false);
+  for (const statement of statements) visit(statement, false);
   return names;
 }
 
-function namesIn(target) {
+/** Returns the target of a node that assigns variables. */
+function targetOf(node: AnyNode): AnyNode | undefined {
+  switch (node.type) {
+    case "AssignmentExpression":
+    case "ForInStatement":
+    case "ForOfStatement":
+      return node.left;
+    case "UpdateExpression":
+      return node.argument;
+    default:
+      return undefined;
+  }
+}
+
+function namesIn(target: AnyNode | null | undefined): string[] {
   switch (target?.type) {
     case "Identifier":
       return [target.name];
     case "ArrayPattern":
       return target.elements.flatMap(namesIn);
     case "ObjectPattern":
-      return target.properties.flatMap((property) => namesIn(property.value ?? property));
+      return target.properties.flatMap((property) => namesIn(property.type === "Property" ? property.value : property));
     case "AssignmentPattern":
       return namesIn(target.left);
     case "RestElement":

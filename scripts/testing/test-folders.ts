@@ -1,4 +1,4 @@
-// Finds what a selection of tests needs: folders with packages, and bundles. Plain JavaScript, because it runs before anything is
+// Finds what a selection of tests needs: folders with packages, and bundles. It imports no package, because it runs before any is
 // installed.
 import { existsSync, readdirSync, readFileSync } from "node:fs";
 import { join, posix, sep } from "node:path";
@@ -12,9 +12,9 @@ export const CONTRACTS = "services/ledger/contracts";
  * A test needs a folder if the test or one of its helpers lies in that folder, or names it. Replicas read the compiled contracts
  * without an import, so each mention of the ledger counts for those.
  */
-export function foldersOfTests(root, args, folders) {
+export function foldersOfTests(root: string, args: readonly string[], folders: readonly string[]): readonly string[] {
   const tests = testsIn(root, "");
-  const selectedBy = (word) => tests.filter((path) => path.includes(posix.normalize(word)));
+  const selectedBy = (word: string): string[] => tests.filter((path) => path.includes(posix.normalize(word)));
   const firstOption = args.findIndex((word) => word.startsWith("-"));
   const filters = firstOption < 0 ? args : args.slice(0, firstOption);
   if (filters.length === 0 || filters.some((word) => selectedBy(word).length === 0)) return folders;
@@ -33,13 +33,15 @@ const USERS_OF_BUNDLES = {
 };
 
 /** Returns the names of the bundles that these test files need. `vitest list` selects no file in advance, and so gets all bundles. */
-export function bundlesOfTests(root, tests) {
+export function bundlesOfTests(root: string, tests: readonly string[]): readonly string[] {
   const text = textWithHelpers(root, tests);
-  return Object.keys(USERS_OF_BUNDLES).filter((name) => tests.length === 0 || USERS_OF_BUNDLES[name].test(text));
+  return Object.entries(USERS_OF_BUNDLES).flatMap(([name, users]) =>
+    tests.length === 0 || users.test(text) ? name : [],
+  );
 }
 
 /** Returns the paths of all test files below a folder. It does not ask Git, because an unpacked archive has no repository. */
-export function testsIn(root, folder) {
+export function testsIn(root: string, folder: string): string[] {
   return readdirSync(join(root, folder), { withFileTypes: true }).flatMap((entry) => {
     const path = posix.join(folder, entry.name);
     if (entry.isDirectory()) return /^(\.|node_modules$)/.test(entry.name) ? [] : testsIn(root, path);
@@ -47,17 +49,20 @@ export function testsIn(root, folder) {
   });
 }
 
+/** Matches the scripts that `npm start` and `npm test` run. They name other folders, but need only the packages of the root. */
+const OF_THE_ROOT =
+  /^scripts\/(\w+\.mjs|build\/(bundle|console|counted|sources|workspaces)\.ts|testing\/test-(folders|runs)\.ts)$/;
+
 /** Returns the paths and the texts of the tests, and of all code outside `src` that they reach through relative paths. */
-function textWithHelpers(root, tests) {
+function textWithHelpers(root: string, tests: readonly string[]): string {
   const paths = new Set(tests);
-  const texts = [];
+  const texts: string[] = [];
   for (const path of paths) {
     const text = readFileSync(join(root, path), "utf8");
     texts.push(path, text);
     for (const [, name] of text.matchAll(/"([\w./-]+\.(?:ts|mjs))"/g)) {
-      const helper = posix.join(posix.dirname(path), name);
-      // The scripts in plain JavaScript need only the packages of the root.
-      if (!/\/src\/|^scripts\/.*\.mjs$/.test(helper) && existsSync(join(root, helper))) paths.add(helper);
+      const helper = posix.join(posix.dirname(path), name!);
+      if (!helper.includes("/src/") && !OF_THE_ROOT.test(helper) && existsSync(join(root, helper))) paths.add(helper);
     }
   }
   return texts.join("\n");

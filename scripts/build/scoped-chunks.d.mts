@@ -1,1 +1,0 @@
-export function scoped(code: string): string;
