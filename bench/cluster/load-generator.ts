@@ -1,9 +1,7 @@
 // Starts the load generator in the network of the clients, and sends it requests.
 import type { ChildProcess } from "node:child_process";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
-import { endProcess, startProcess } from "@quorate/test-kit";
-import { ROOT } from "./bundle.ts";
+import { endProcess, LOADER, startProcess } from "@quorate/test-kit";
 import type { LoadReport, ProtocolName, Request, Response, Window } from "./load/messages.ts";
 import type { Network } from "./network.ts";
 
@@ -15,9 +13,8 @@ export class LoadGenerator {
 
   constructor(network: Network) {
     this.#network = network;
-    const loader = pathToFileURL(join(ROOT, "node_modules/tsx/dist/loader.mjs")).href;
     const program = join(import.meta.dirname, "load/load-process.ts");
-    const command = [process.execPath, "--conditions=@quorate/source", "--import", loader, program];
+    const command = [process.execPath, "--conditions=@quorate/source", "--import", LOADER, program];
     this.#process = startProcess(network.atClients(command), { stdio: ["ignore", "inherit", "inherit", "ipc"] });
     this.#process.on("message", (response: Response) => this.#resolve?.(response));
     this.#process.on("error", (error) => this.#fail(error.message));

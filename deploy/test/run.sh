@@ -74,4 +74,4 @@ npm run -s quorate -- --version >/dev/null
 
 # When the first process of the new namespaces ends, all their processes, mounts and addresses end too.
 exec unshare --net --mount --uts --ipc --pid --fork --kill-child --mount-proc \
-  bash "deploy/test/$1.sh" node --conditions=@quorate/source --import tsx "deploy/test/$1.ts"
+  bash "deploy/test/$1.sh" node --conditions=@quorate/source --import ./scripts/loader.mjs "deploy/test/$1.ts"

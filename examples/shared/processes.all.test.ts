@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
-import { startProcess, temporaryDirectory } from "@quorate/test-kit";
+import { LOADER, startProcess, temporaryDirectory } from "@quorate/test-kit";
 import { expect, it } from "vitest";
 
 /**
@@ -25,7 +25,7 @@ it.each([
 ])("an interrupted example fails, and runs all clean-ups despite %s", async (_, duringCleanUp) => {
   const cwd = import.meta.dirname;
   const TMPDIR = temporaryDirectory("examples");
-  const flags = ["--conditions=@quorate/source", "--import=tsx", "--input-type=module"];
+  const flags = ["--conditions=@quorate/source", "--import", LOADER, "--input-type=module"];
   const example = startProcess([process.execPath, ...flags, "--eval", programOf(duringCleanUp)], {
     cwd,
     env: { ...process.env, TMPDIR },

@@ -4,7 +4,7 @@
 // Every process of the run inherits a TMPDIR that is unique to the run. That is how leftovers are found, and distinguished from
 // those of another run.
 import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
-import { tmpdir, userInfo } from "node:os";
+import { tmpdir } from "node:os";
 import { join, relative } from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import type { TestProject } from "vitest/node";
@@ -13,6 +13,8 @@ import { bundlesOfTests } from "./test-folders.ts";
 
 /** The time that processes get to exit after the tests, before they count as leftovers. */
 const STOP_MS = 5_000;
+/** The folder in which all processes of the run keep their compiled code. That saves a quarter of each start of `quorate`. */
+const COMPILE_CACHE = "node-compile-cache";
 
 interface LeftProcess {
   readonly pid: number;
@@ -34,16 +36,12 @@ export async function setup({ vitest }: TestProject): Promise<(() => Promise<voi
   const command = bundles.includes("command") ? await copyCommand(root) : undefined;
   process.env["TEST_COMMAND"] = command?.entry ?? "";
   const directory = mkdtempSync(join(tmpdir(), "quorate-test-"));
-  // tsx keeps translated files here. It ignores a symbolic link to the cache of other runs, and then translates in each process.
-  // All processes of the run keep their compiled code here too, which saves a quarter of each start of
-  // `quorate`. Both caches are removed with the directory.
-  const caches = [`tsx-cache-${userInfo().uid}`, "node-compile-cache"];
   process.env["TMPDIR"] = directory;
-  process.env["NODE_COMPILE_CACHE"] = join(directory, "node-compile-cache");
+  process.env["NODE_COMPILE_CACHE"] = join(directory, COMPILE_CACHE);
   return async () => {
     const processes = await leftProcesses(directory);
     for (const { pid } of processes) process.kill(pid, "SIGKILL");
-    const files = readdirSync(directory).filter((name) => !caches.includes(name));
+    const files = readdirSync(directory).filter((name) => name !== COMPILE_CACHE);
     const contents = files.map((name) => `${name}: ${contentOf(join(directory, name))}`);
     rmSync(directory, { recursive: true, force: true });
     command?.remove();

@@ -1,17 +1,12 @@
 // Runs the code of docs/client.md.
-import { createRequire } from "node:module";
+import { transform } from "esbuild";
 import { describe, expect, it, vi } from "vitest";
 import * as quorate from "../src/index.ts";
 import { IMPORT, snippets } from "./docs-snippets.ts";
 import { FakeCluster } from "./fake-cluster.ts";
 
-const here = createRequire(import.meta.url);
-
 describe("docs/client.md", () => {
   it("has code that runs from top to bottom", async () => {
-    const esbuild = createRequire(here.resolve("tsx"))("esbuild") as {
-      transform(code: string, options: object): Promise<{ code: string }>;
-    };
     const cluster = await FakeCluster.start(4);
     const silent = vi.spyOn(console, "log").mockImplementation(() => {});
     const client = quorate.connect(cluster.urls);
@@ -21,7 +16,7 @@ describe("docs/client.md", () => {
         const bare = snippet
           .replace(IMPORT, "")
           .replace(/http:\/\/127\.0\.0\.1:800(\d)/g, (_, at: string) => cluster.urls[Number(at) - 1]!);
-        const { code } = await esbuild.transform(bare, { loader: "ts", format: "esm", target: "es2022" });
+        const { code } = await transform(bare, { loader: "ts", format: "esm", target: "es2022" });
         const names = Object.keys(quorate);
         const wrapped = `return (async () => { ${/const client = connect/.test(code) ? "" : "const client = given;"} ${code} })();`;
         const run = new Function("given", ...names, wrapped) as (...args: unknown[]) => Promise<void>;

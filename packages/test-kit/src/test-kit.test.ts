@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { describe, expect, it } from "vitest";
 import { startCluster } from "./cluster.ts";
 import { freePorts, pause, RespClient, startProcess, temporaryDirectory, waitUntil } from "./index.ts";
+import { LOADER } from "./loader.ts";
 
 const isAlive = (pid: number): boolean => {
   try {
@@ -33,13 +34,7 @@ describe("clean-ups", () => {
     const program = `import { startProcess } from ${JSON.stringify(kit)};
       process.stdout.write(String(startProcess(["sleep", "600"]).pid));
       setInterval(() => {}, 1000);`;
-    const parent = spawn(process.execPath, [
-      "--import",
-      import.meta.resolve("tsx"),
-      "--input-type=module",
-      "-e",
-      program,
-    ]);
+    const parent = spawn(process.execPath, ["--import", LOADER, "--input-type=module", "-e", program]);
     let pid = 0;
     parent.stdout.on("data", (text) => (pid = Number(text)));
     await waitUntil(() => pid > 0 && isAlive(pid));
@@ -58,7 +53,7 @@ it("two processes get different free ports, although nothing listens on them yet
   for (let search = 0; search < 250; search++) ports.push(...(await freePorts(1)));
   const program = `import { freePorts } from ${JSON.stringify(new URL("ports.ts", import.meta.url))};
     for (let search = 0; search < 250; search++) console.log(String(await freePorts(1)));`;
-  const flags = ["--import", import.meta.resolve("tsx"), "--input-type=module", "-e", program];
+  const flags = ["--import", LOADER, "--input-type=module", "-e", program];
   const others = execFileSync(process.execPath, flags, { encoding: "utf8" }).trim().split("\n").map(Number);
   expect(new Set([...ports, ...others]).size).toBe(500);
 });

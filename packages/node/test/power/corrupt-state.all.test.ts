@@ -12,15 +12,13 @@ import {
   writeFileSync,
   writeSync,
 } from "node:fs";
-import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { pathToFileURL } from "node:url";
 import { genesisHash, toHex } from "@quorate/core";
 import { createMachine, fastDigester } from "@quorate/machine";
 import { createNodeCrypto } from "@quorate/replica";
 import { LmdbStore } from "@quorate/replica/internals";
-import { waitUntil } from "@quorate/test-kit";
+import { LOADER, waitUntil } from "@quorate/test-kit";
 import { expect, it, onTestFinished } from "vitest";
 import { stateOf } from "../../../replica/test/disk/state/state-copies.ts";
 import { createLocalCluster, type LocalCluster } from "../../src/run/local-cluster.ts";
@@ -38,9 +36,8 @@ interface Told {
 }
 
 function readRotten(pristine: string, scratch: string, from: number): Promise<Told> {
-  const loader = pathToFileURL(createRequire(import.meta.url).resolve("tsx")).href;
   const program = join(import.meta.dirname, "read-corrupt-states.ts");
-  const args = ["--conditions=@quorate/source", "--import", loader, program, pristine, scratch];
+  const args = ["--conditions=@quorate/source", "--import", LOADER, program, pristine, scratch];
   return new Promise((resolve, reject) => {
     const child = spawn(process.execPath, [...args, String(from), String(FLIPS)], {
       stdio: ["ignore", "pipe", "ignore"],

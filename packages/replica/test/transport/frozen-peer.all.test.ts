@@ -1,11 +1,9 @@
 // A killed process closes its connections; a stopped one (SIGSTOP) is noticed by its silence.
 
 import { type ChildProcess, spawn } from "node:child_process";
-import { createRequire } from "node:module";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { pathToFileURL } from "node:url";
-import { waitUntil } from "@quorate/test-kit";
+import { LOADER, waitUntil } from "@quorate/test-kit";
 import { afterEach, expect, it } from "vitest";
 import { TlsCluster } from "./tls-cluster.ts";
 
@@ -17,7 +15,6 @@ afterEach(() => {
 
 /** Starts member `self` as a process. */
 function start(cluster: TlsCluster, self: number, boot: number): { child: ChildProcess; output: string[] } {
-  const loader = pathToFileURL(createRequire(import.meta.url).resolve("tsx")).href;
   const program = join(import.meta.dirname, "speak-until-killed.ts");
   const options = {
     self,
@@ -28,7 +25,7 @@ function start(cluster: TlsCluster, self: number, boot: number): { child: ChildP
   };
   const child = spawn(
     process.execPath,
-    ["--conditions=@quorate/source", "--import", loader, program, JSON.stringify(options)],
+    ["--conditions=@quorate/source", "--import", LOADER, program, JSON.stringify(options)],
     { stdio: ["ignore", "pipe", "inherit"] },
   );
   children.add(child);

@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { join } from "node:path";
 import { DEFAULT_LIMITS } from "@quorate/core";
 import { tokenHash } from "@quorate/server";
-import { pause, startProcess } from "@quorate/test-kit";
+import { LOADER, pause, startProcess } from "@quorate/test-kit";
 import { Failure } from "../failure.ts";
 import { HOSTILE_BYTES, KEPT } from "../growth.ts";
 import { LASTING, nameOf } from "../replicas.ts";
@@ -19,11 +19,7 @@ const PAUSE_MINUTES = 0.75;
 const STEP_MS = 500;
 const WRITES_PER_LOOK = 10;
 const CALM_CLIENT_BYTES = 4 * 2 ** 20;
-const ATTACKER = [
-  "--conditions=@quorate/source",
-  ...["--import", import.meta.resolve("tsx")],
-  join(import.meta.dirname, "attacker.ts"),
-];
+const ATTACKER = ["--conditions=@quorate/source", ...["--import", LOADER], join(import.meta.dirname, "attacker.ts")];
 
 export async function hostile({ journal, replicas, rng }: Soak): Promise<Workload> {
   const words = [String(rng.integer(1e6)), String(replicas.cluster.redisPort(LASTING)), TOKEN];
