@@ -14,17 +14,13 @@ const RUN_MS = 20_000;
 const REPLICAS = 3;
 
 export async function benchArchive(pairs: number): Promise<object[]> {
-  const bundle = await copyBundle();
+  using bundle = await copyBundle();
   const rows: object[] = [];
-  try {
-    for (const connections of [64, 1]) {
-      rows.push({ connections, ...(await measureLoad(bundle.entry, small("write", connections, RUN_MS), pairs)) });
-      console.error(rows.at(-1));
-    }
-    return rows;
-  } finally {
-    bundle.remove();
+  for (const connections of [64, 1]) {
+    rows.push({ connections, ...(await measureLoad(bundle.entry, small("write", connections, RUN_MS), pairs)) });
+    console.error(rows.at(-1));
   }
+  return rows;
 }
 
 async function measureLoad(entry: string, run: Run, pairs: number): Promise<object> {

@@ -1,6 +1,6 @@
 // Counts the work of writes, reads and transfers. Time is virtual and V8 only interprets, so the counts repeat on a busy machine.
 import { execFile } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempDisposableSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { inOnePiece } from "../../scripts/build/bundle.ts";
@@ -60,27 +60,23 @@ export async function countLoads({ loads = [], plant = (code) => code }: CountOp
   // The bundle goes into this folder because native packages resolve from there.
   const home = join(ROOT, "packages/node/.run");
   mkdirSync(home, { recursive: true });
-  const folder = mkdtempSync(join(home, "counter-"));
-  const outfile = join(folder, "counter.mjs");
-  try {
-    await inOnePiece(ROOT, "bench/counts/counter.ts", {
-      outfile,
-      absWorkingDir: ROOT,
-      // An older target would turn class fields into calls.
-      target: "esnext",
-      sourcemap: false,
-      plugins: [countedModules],
-      external: ["lmdb"],
-      banner: {
-        js: 'import { createRequire as requireOf } from "node:module"; const require = requireOf(import.meta.url);',
-      },
-    });
-    writeFileSync(outfile, plant(readFileSync(outfile, "utf8")));
-    const { stdout } = await promisify(execFile)(process.execPath, [...FLAGS, outfile, ...loads], { env: {} });
-    return { v8: process.versions.v8.split(".", 2).join("."), loads: JSON.parse(stdout) };
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  using folder = mkdtempDisposableSync(join(home, "counter-"));
+  const outfile = join(folder.path, "counter.mjs");
+  await inOnePiece(ROOT, "bench/counts/counter.ts", {
+    outfile,
+    absWorkingDir: ROOT,
+    // An older target would turn class fields into calls.
+    target: "esnext",
+    sourcemap: false,
+    plugins: [countedModules],
+    external: ["lmdb"],
+    banner: {
+      js: 'import { createRequire as requireOf } from "node:module"; const require = requireOf(import.meta.url);',
+    },
+  });
+  writeFileSync(outfile, plant(readFileSync(outfile, "utf8")));
+  const { stdout } = await promisify(execFile)(process.execPath, [...FLAGS, outfile, ...loads], { env: {} });
+  return { v8: process.versions.v8.split(".", 2).join("."), loads: JSON.parse(stdout) };
 }
 
 export const recordedCounts = (): CountsOfLoads => JSON.parse(readFileSync(FILE, "utf8"));

@@ -2,7 +2,16 @@
 //
 // The files of the command are its bundle, the console, the compiled contracts and the native addons. The image copies them. The
 // executable is Node.js with those files inside, and the archive has the executable, the units and the licences.
-import { cpSync, globSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  globSync,
+  mkdirSync,
+  mkdtempDisposableSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { copyCommand, NODE_FLAGS } from "./bundle.ts";
@@ -45,34 +54,26 @@ export async function buildArchives(
 ): Promise<readonly string[]> {
   const { version } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8"));
   run(process.execPath, [join(ROOT, "services/ledger/contracts/compile.ts")]);
-  const bundle = await copyCommand(ROOT);
-  const scratch = mkdtempSync(join(tmpdir(), "quorate-build-"));
-  try {
-    for (const each of new Set([HOST!, ...architectures]))
-      fetchPackage(
-        `node-linux-${each}`,
-        { version: NODE.version, integrity: NODE.integrity[each] },
-        join(scratch, each),
-      );
-    mkdirSync(join(destination, "server"), { recursive: true });
-    return architectures.map((architecture) => {
-      const files = join(destination, "image", ARCHITECTURES[architecture]);
-      writeFiles(files, dirname(bundle.entry), architecture);
-      const name = `quorate-${version}-linux-${architecture}`;
-      const folder = join(scratch, name);
-      for (const path of DEPLOYMENT)
-        copy(join(ROOT, path), join(folder, basename(path)), (file) => !file.includes(".test."));
-      for (const file of ["LICENSE", LICENCES]) cpSync(join(files, file), join(folder, file));
-      cpSync(join(scratch, architecture, "LICENSE"), join(folder, "NODE-LICENSE"));
-      writeExecutable(join(folder, "quorate"), files, scratch, architecture);
-      const archive = join(destination, "server", `${name}.tar.gz`);
-      run("tar", ["-czf", archive, "--owner=0", "--group=0", "--mode=go=rX", "-C", scratch, name]);
-      return archive;
-    });
-  } finally {
-    bundle.remove();
-    rmSync(scratch, { recursive: true, force: true });
-  }
+  using bundle = await copyCommand(ROOT);
+  using temporary = mkdtempDisposableSync(join(tmpdir(), "quorate-build-"));
+  const scratch = temporary.path;
+  for (const each of new Set([HOST!, ...architectures]))
+    fetchPackage(`node-linux-${each}`, { version: NODE.version, integrity: NODE.integrity[each] }, join(scratch, each));
+  mkdirSync(join(destination, "server"), { recursive: true });
+  return architectures.map((architecture) => {
+    const files = join(destination, "image", ARCHITECTURES[architecture]);
+    writeFiles(files, dirname(bundle.entry), architecture);
+    const name = `quorate-${version}-linux-${architecture}`;
+    const folder = join(scratch, name);
+    for (const path of DEPLOYMENT)
+      copy(join(ROOT, path), join(folder, basename(path)), (file) => !file.includes(".test."));
+    for (const file of ["LICENSE", LICENCES]) cpSync(join(files, file), join(folder, file));
+    cpSync(join(scratch, architecture, "LICENSE"), join(folder, "NODE-LICENSE"));
+    writeExecutable(join(folder, "quorate"), files, scratch, architecture);
+    const archive = join(destination, "server", `${name}.tar.gz`);
+    run("tar", ["-czf", archive, "--owner=0", "--group=0", "--mode=go=rX", "-C", scratch, name]);
+    return archive;
+  });
 }
 
 const filesIn = (folder: string): readonly string[] =>

@@ -1,7 +1,7 @@
 // Bundles the command of a package into plain JavaScript, for `npm start`, `npm run quorate`, `npm run sim` and the published
 // `quorate` command. A bundle starts and runs faster than several hundred files. In a clone, it is rebuilt if a source is newer.
 // It is two folders below the package, where the command finds its version in `../../package.json`.
-import { existsSync, mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdirSync, mkdtempDisposableSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { BuildOptions, Plugin } from "esbuild";
 import { buildConsole } from "./console.ts";
@@ -15,7 +15,7 @@ import { newestSource, replaceFolder } from "./sources.ts";
  */
 export const NODE_FLAGS: readonly string[] = ["--no-memory-reducer"];
 
-export interface Bundle {
+export interface Bundle extends Disposable {
   readonly entry: string;
   remove(): void;
 }
@@ -46,9 +46,9 @@ export async function copyCommand(root: string, { isPublished = false } = {}): P
   await buildConsole(root);
   const home = join(root, "packages/node/.run");
   mkdirSync(home, { recursive: true });
-  const copy = mkdtempSync(join(home, "bundle-"));
-  await buildCommand(root, "node", copy, isPublished ? [installedPackagesStay] : []);
-  return { entry: join(copy, "bin.mjs"), remove: () => rmSync(copy, { recursive: true, force: true }) };
+  const copy = mkdtempDisposableSync(join(home, "bundle-"));
+  await buildCommand(root, "node", copy.path, isPublished ? [installedPackagesStay] : []);
+  return { entry: join(copy.path, "bin.mjs"), remove: copy.remove, [Symbol.dispose]: copy.remove };
 }
 
 /**

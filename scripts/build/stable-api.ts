@@ -2,7 +2,7 @@
 // The lists are in the repository, so that each change of a promise shows in a diff. `pack.all.test.ts` compares them with the
 // installed packages, and `npm run api` rewrites them.
 import { execFileSync } from "node:child_process";
-import { copyFileSync, mkdtempSync, readFileSync, realpathSync, rmSync, writeFileSync } from "node:fs";
+import { copyFileSync, mkdtempDisposableSync, readFileSync, realpathSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isIdentifier, isSourceFile, isVariableDeclaration, type Node } from "typescript/ast";
@@ -140,18 +140,14 @@ function writeDeclarations(project: string): void {
 }
 
 if (import.meta.main) {
-  const project = mkdtempSync(join(tmpdir(), "quorate-api-"));
-  try {
-    writeDeclarations(project);
-    for (const each of STABLE_PACKAGES) {
-      const { names, text, undocumented } = stableApiOf(project, each);
-      writeFileSync(join(ROOT, each.list), text);
-      console.log(`${each.list}: ${names.length} declarations`);
-      if (undocumented.length === 0) continue;
-      console.error(`These stable declarations of ${each.name} need a doc comment: ${undocumented.join(", ")}`);
-      process.exitCode = 1;
-    }
-  } finally {
-    rmSync(project, { recursive: true, force: true });
+  using project = mkdtempDisposableSync(join(tmpdir(), "quorate-api-"));
+  writeDeclarations(project.path);
+  for (const each of STABLE_PACKAGES) {
+    const { names, text, undocumented } = stableApiOf(project.path, each);
+    writeFileSync(join(ROOT, each.list), text);
+    console.log(`${each.list}: ${names.length} declarations`);
+    if (undocumented.length === 0) continue;
+    console.error(`These stable declarations of ${each.name} need a doc comment: ${undocumented.join(", ")}`);
+    process.exitCode = 1;
   }
 }

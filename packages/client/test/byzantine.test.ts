@@ -31,12 +31,8 @@ async function startByzantine(): Promise<{ client: Client; byzantine: FakeReplic
 /** Connects a client that tries the replicas in their order in the cluster, instead of the usual random order. */
 function connectInOrder(options: Partial<ConnectOptions> = {}): Client {
   let order = 0;
-  const random = vi.spyOn(Math, "random").mockImplementation(() => (order += 0.1));
-  try {
-    return connect(cluster.urls, { ...OPTIONS, ...options });
-  } finally {
-    random.mockRestore();
-  }
+  using _random = vi.spyOn(Math, "random").mockImplementation(() => (order += 0.1));
+  return connect(cluster.urls, { ...OPTIONS, ...options });
 }
 
 const isOperation = ({ path }: RequestInfo): boolean => path.startsWith("/v1/ops/");

@@ -4,7 +4,7 @@
 //   npm run test:ethereum -- ARCHIVE   the same for an archive that `tar` unpacks
 import { execFileSync, fork } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs";
+import { existsSync, mkdtempDisposableSync, readdirSync, readFileSync, statSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { join, resolve } from "node:path";
 import { RLP } from "@ethereumjs/rlp";
@@ -181,13 +181,9 @@ async function runFolder(folder: string): Promise<boolean> {
 }
 
 async function runArchive(archive: string): Promise<boolean> {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-ethereum-"));
-  try {
-    execFileSync("tar", ["-xf", archive, "-C", folder]);
-    return await runFolder(folder);
-  } finally {
-    rmSync(folder, { recursive: true });
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-ethereum-"));
+  execFileSync("tar", ["-xf", archive, "-C", folder.path]);
+  return await runFolder(folder.path);
 }
 
 const [argument] = process.argv.slice(2);

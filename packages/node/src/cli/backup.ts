@@ -94,12 +94,8 @@ async function write(source: Readable, path: string, context: Context): Promise<
   source.on("data", (chunk: Uint8Array) => {
     bytes += chunk.length;
   });
-  const timer = setInterval(() => context.stderr(`${(bytes / 2 ** 20).toFixed(0)} MiB\n`), PROGRESS_MS);
-  try {
-    await writeStream(path, source);
-  } finally {
-    clearInterval(timer);
-  }
+  using _timer = setInterval(() => context.stderr(`${(bytes / 2 ** 20).toFixed(0)} MiB\n`), PROGRESS_MS);
+  await writeStream(path, source);
 }
 
 /**

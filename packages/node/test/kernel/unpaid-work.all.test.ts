@@ -1,6 +1,6 @@
 // No counter stops the kernel, so each of its functions must charge for its work. These tests count the ops of the kernel too.
 import { execFile } from "node:child_process";
-import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
+import { mkdirSync, mkdtempDisposableSync } from "node:fs";
 import { join } from "node:path";
 import { promisify } from "node:util";
 import { build } from "esbuild";
@@ -17,16 +17,12 @@ describe("the steps pay for the ops of", () => {
     // The bundle imports installed packages, so it must be inside the workspace.
     const home = join(import.meta.dirname, "../../.run");
     mkdirSync(home, { recursive: true });
-    const folder = mkdtempSync(join(home, "unpaid-"));
-    try {
-      const outfile = join(folder, "run.mjs");
-      const entryPoints = [join(import.meta.dirname, "unpaid-process.ts")];
-      await build({ ...countedKernelOptions(), entryPoints, outfile });
-      const { stdout } = await promisify(execFile)(process.execPath, ["--single-threaded-gc", outfile]);
-      problems = JSON.parse(stdout);
-    } finally {
-      rmSync(folder, { recursive: true, force: true });
-    }
+    using folder = mkdtempDisposableSync(join(home, "unpaid-"));
+    const outfile = join(folder.path, "run.mjs");
+    const entryPoints = [join(import.meta.dirname, "unpaid-process.ts")];
+    await build({ ...countedKernelOptions(), entryPoints, outfile });
+    const { stdout } = await promisify(execFile)(process.execPath, ["--single-threaded-gc", outfile]);
+    problems = JSON.parse(stdout);
   }, 1_200_000);
 
   it.for([...UNPAID_INPUTS.keys(), "a sample of the fuzzer", "reads after deletions"])("%s", (name) => {

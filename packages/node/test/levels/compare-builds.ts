@@ -1,6 +1,6 @@
 // Applies the same logs with two builds, and compares the replies, messages, declared steps and digests after each commit.
 import { execFile } from "node:child_process";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempDisposableSync, mkdtempSync, readFileSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pathToFileURL } from "node:url";
@@ -41,16 +41,12 @@ export async function programOfPackage(folder: string): Promise<string> {
 }
 
 export async function applyWith(program: string, input: Input): Promise<Output> {
-  const folder = mkdtempSync(join(tmpdir(), "quorate-logs-"));
-  const from = join(folder, "input");
-  const to = join(folder, "output");
-  try {
-    writeFileSync(from, serialize(input));
-    await promisify(execFile)(process.execPath, [program, from, to]);
-    return JSON.parse(readFileSync(to, "utf8"));
-  } finally {
-    rmSync(folder, { recursive: true, force: true });
-  }
+  using folder = mkdtempDisposableSync(join(tmpdir(), "quorate-logs-"));
+  const from = join(folder.path, "input");
+  const to = join(folder.path, "output");
+  writeFileSync(from, serialize(input));
+  await promisify(execFile)(process.execPath, [program, from, to]);
+  return JSON.parse(readFileSync(to, "utf8"));
 }
 
 /** Describes the first difference in each log. Later differences of a log may only follow from the first one. */

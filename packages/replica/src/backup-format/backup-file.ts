@@ -80,28 +80,20 @@ export interface Backup {
 
 /** Reads a whole backup and checks it. Throws a `StorageError` if it is incomplete, corrupt or empty, or does not fit the keys. */
 export async function checkBackup(path: string, keys?: EncryptionKeys, trust?: BackupTrust): Promise<Backup> {
-  const reader = new ByteReader(plainChunks(path, keys, trust));
-  try {
-    const line = reader.takeLine(HEAD_BYTES_MAX);
-    const { format, ...facts } = parseHead(line);
-    if (format !== FORMAT) throw corrupt(path, "it does not begin as a backup of this version does");
-    const { bytes, hash } = await checkHash(line, reader, path);
-    if (bytes === LENGTH_BYTES) throw corrupt(path, "it contains no data");
-    return { facts: facts as unknown as BackupFacts, hash, bytes: (await stat(path)).size };
-  } finally {
-    reader.close();
-  }
+  using reader = new ByteReader(plainChunks(path, keys, trust));
+  const line = reader.takeLine(HEAD_BYTES_MAX);
+  const { format, ...facts } = parseHead(line);
+  if (format !== FORMAT) throw corrupt(path, "it does not begin as a backup of this version does");
+  const { bytes, hash } = await checkHash(line, reader, path);
+  if (bytes === LENGTH_BYTES) throw corrupt(path, "it contains no data");
+  return { facts: facts as unknown as BackupFacts, hash, bytes: (await stat(path)).size };
 }
 
 /** Yields the pieces of the state from a backup file that has passed `checkBackup`. */
 export function* backupPieces(path: string, keys?: EncryptionKeys, trust?: BackupTrust): Generator<Uint8Array> {
-  const reader = new ByteReader(plainChunks(path, keys, trust));
-  try {
-    reader.takeLine(HEAD_BYTES_MAX);
-    for (let piece = takeFrame(reader, path); piece.length > 0; piece = takeFrame(reader, path)) yield piece;
-    // The hash is checked at the end of the file.
-    for (const _ of reader.takeUntil(0));
-  } finally {
-    reader.close();
-  }
+  using reader = new ByteReader(plainChunks(path, keys, trust));
+  reader.takeLine(HEAD_BYTES_MAX);
+  for (let piece = takeFrame(reader, path); piece.length > 0; piece = takeFrame(reader, path)) yield piece;
+  // The hash is checked at the end of the file.
+  for (const _ of reader.takeUntil(0));
 }

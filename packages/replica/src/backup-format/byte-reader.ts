@@ -62,7 +62,7 @@ export class ByteReader {
     return this.take(this.peek(lengthMax).indexOf("\n") + 1);
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     this.#chunks.return();
   }
 }

@@ -124,8 +124,8 @@ export function backupKeyId(path: string): string | undefined {
 
 /** Checks without the key that an encrypted backup is complete. */
 export async function checkEncryptedBackup(path: string): Promise<void> {
-  const reader = new ByteReader(fileChunks(path));
-  await checkHash(Buffer.alloc(0), reader, path).finally(() => reader.close());
+  using reader = new ByteReader(fileChunks(path));
+  await checkHash(Buffer.alloc(0), reader, path);
 }
 
 export interface BackupTrust {
@@ -192,24 +192,20 @@ function* decrypted(chunks: Generator<Buffer, void>, path: string, key: Encrypti
       throw changed(path);
     }
   };
-  const reader = new ByteReader(chunks);
-  try {
-    reader.takeLine(HEAD_BYTES_MAX);
-    const header = takeFrame(reader, path, HEAD_BYTES_MAX);
-    authentic(() => library.crypto_secretstream_xchacha20poly1305_init_pull(state, header, deriveKey(key, "backup")));
-    while (tag[0] !== library.crypto_secretstream_xchacha20poly1305_TAG_FINAL) {
-      const message = takeFrame(reader, path, FRAME_BYTES + added);
-      const plain = Buffer.allocUnsafe(Math.max(0, message.length - added));
-      authentic(() => library.crypto_secretstream_xchacha20poly1305_pull(state, plain, tag, message, null));
-      yield plain;
-    }
-    const certificate = reader.take(PADDING_BYTES_MAX + HASH_BYTES + 1);
-    const padding = certificate.subarray(0, -HASH_BYTES);
-    if (certificate.length < HASH_BYTES || padding.length > PADDING_BYTES_MAX || padding.some((byte) => byte !== 0))
-      throw changed(path);
-  } finally {
-    reader.close();
+  using reader = new ByteReader(chunks);
+  reader.takeLine(HEAD_BYTES_MAX);
+  const header = takeFrame(reader, path, HEAD_BYTES_MAX);
+  authentic(() => library.crypto_secretstream_xchacha20poly1305_init_pull(state, header, deriveKey(key, "backup")));
+  while (tag[0] !== library.crypto_secretstream_xchacha20poly1305_TAG_FINAL) {
+    const message = takeFrame(reader, path, FRAME_BYTES + added);
+    const plain = Buffer.allocUnsafe(Math.max(0, message.length - added));
+    authentic(() => library.crypto_secretstream_xchacha20poly1305_pull(state, plain, tag, message, null));
+    yield plain;
   }
+  const certificate = reader.take(PADDING_BYTES_MAX + HASH_BYTES + 1);
+  const padding = certificate.subarray(0, -HASH_BYTES);
+  if (certificate.length < HASH_BYTES || padding.length > PADDING_BYTES_MAX || padding.some((byte) => byte !== 0))
+    throw changed(path);
 }
 
 /**
@@ -217,19 +213,15 @@ function* decrypted(chunks: Generator<Buffer, void>, path: string, key: Encrypti
  * attacker has replaced the file, a caller that encrypts the chunks never produces a complete, valid backup from it.
  */
 function* withHash(chunks: Generator<Buffer, void>, expected: string, path: string): Generator<Buffer, void> {
-  const reader = new ByteReader(chunks);
+  using reader = new ByteReader(chunks);
   const hash = createHash("sha256");
-  try {
-    for (const chunk of reader.takeUntil(HASH_BYTES)) {
-      hash.update(chunk);
-      yield chunk;
-    }
-    const digest = hash.digest();
-    if (digest.toString("hex") !== expected) throw corrupt(path, `its hash is not ${expected}`);
-    yield digest;
-  } finally {
-    reader.close();
+  for (const chunk of reader.takeUntil(HASH_BYTES)) {
+    hash.update(chunk);
+    yield chunk;
   }
+  const digest = hash.digest();
+  if (digest.toString("hex") !== expected) throw corrupt(path, `its hash is not ${expected}`);
+  yield digest;
 }
 
 /**

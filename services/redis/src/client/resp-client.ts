@@ -141,6 +141,10 @@ export class RespClient {
     this.#socket.destroy();
   }
 
+  [Symbol.dispose](): void {
+    this.close();
+  }
+
   #fail(reason: string): void {
     this.#end ??= new ConnectionLost(`the connection to ${this.#name} was lost: ${reason}`);
     for (const { reject } of this.#waiting.splice(0)) reject(this.#end);

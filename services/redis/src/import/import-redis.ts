@@ -29,42 +29,38 @@ export interface RedisSource extends Servers {
 /** Copies the keys of a Redis server into a cluster. Updates `counts` while it runs. */
 export async function importRedis(from: RedisSource, options: ImportOptions, counts: ImportCounts): Promise<void> {
   const { match, note, report } = options;
-  const source = await RespClient.connectAny(from);
-  try {
-    await withWriter(options, counts, async (writer) => {
-      const databases: number[] = [];
-      const all = await databasesOf(source, from.database);
-      for (const { database, keys } of all.filter((each) => each.keys > 0)) {
-        if (database >= DATABASES)
-          report(`database ${database} with ${keys} keys: the cluster has databases 0 to ${DATABASES - 1}`);
-        else databases.push(database);
-        if (database < DATABASES && match === undefined) counts.total += keys;
-      }
-      if (match === undefined && from.database === undefined)
-        for (const library of await librariesOf(source)) await writer.loadLibrary(library);
-      for (const database of databases) {
-        // A Redis cluster has only database 0, and may refuse to select it.
-        await Promise.all([source.send(["SELECT", String(database)]), writer.select(database)]);
-        await forEachKey(source, match, PARTIAL_KEYS, async (key, worker) => {
-          if (match !== undefined) counts.total++;
-          if (writer.omits(key)) return;
-          const [type, isKept] = await Promise.all([source.run("TYPE", key), writer.keeps(key)]);
-          if (!isKept) await writer.copy(key, stepsOf(source, key, String(type)), worker);
-        });
-      }
-      await noteIndexes(
-        source,
-        writer,
-        all.slice(0, DATABASES).map(({ database }) => database),
+  using source = await RespClient.connectAny(from);
+  await withWriter(options, counts, async (writer) => {
+    const databases: number[] = [];
+    const all = await databasesOf(source, from.database);
+    for (const { database, keys } of all.filter((each) => each.keys > 0)) {
+      if (database >= DATABASES)
+        report(`database ${database} with ${keys} keys: the cluster has databases 0 to ${DATABASES - 1}`);
+      else databases.push(database);
+      if (database < DATABASES && match === undefined) counts.total += keys;
+    }
+    if (match === undefined && from.database === undefined)
+      for (const library of await librariesOf(source)) await writer.loadLibrary(library);
+    for (const database of databases) {
+      // A Redis cluster has only database 0, and may refuse to select it.
+      await Promise.all([source.send(["SELECT", String(database)]), writer.select(database)]);
+      await forEachKey(source, match, PARTIAL_KEYS, async (key, worker) => {
+        if (match !== undefined) counts.total++;
+        if (writer.omits(key)) return;
+        const [type, isKept] = await Promise.all([source.run("TYPE", key), writer.keeps(key)]);
+        if (!isKept) await writer.copy(key, stepsOf(source, key, String(type)), worker);
+      });
+    }
+    await noteIndexes(
+      source,
+      writer,
+      all.slice(0, DATABASES).map(({ database }) => database),
+    );
+    for (const tenant of await tenantsOf(source))
+      note(
+        `tenant ${quote(tenant)} is left out; to copy its keys, run the import as a user of that tenant in both clusters`,
       );
-      for (const tenant of await tenantsOf(source))
-        note(
-          `tenant ${quote(tenant)} is left out; to copy its keys, run the import as a user of that tenant in both clusters`,
-        );
-    });
-  } finally {
-    source.close();
-  }
+  });
 }
 
 async function noteIndexes(source: RespClient, writer: ImportWriter, databases: readonly number[]): Promise<void> {

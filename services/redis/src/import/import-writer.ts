@@ -75,17 +75,13 @@ export async function withWriter(
   counts: ImportCounts,
   work: (writer: ImportWriter) => Promise<void>,
 ): Promise<void> {
-  const target = await RespClient.connectAny(options.target);
-  try {
-    const probe = await target.send(["CHANGES.RANGE"]);
-    if (probe instanceof RespError && probe.message.startsWith("NOAUTH"))
-      throw new ConnectionLost("the cluster of --to needs a password; set QUORATE_TOKEN");
-    if (probe instanceof RespError)
-      throw new ConnectionLost(`${options.target.addresses.map(printAddress).join()} is not a replica of Quorate`);
-    await work(new ImportWriter(target, limitsIn(await target.send(LIMITS_QUERY)), options, counts));
-  } finally {
-    target.close();
-  }
+  using target = await RespClient.connectAny(options.target);
+  const probe = await target.send(["CHANGES.RANGE"]);
+  if (probe instanceof RespError && probe.message.startsWith("NOAUTH"))
+    throw new ConnectionLost("the cluster of --to needs a password; set QUORATE_TOKEN");
+  if (probe instanceof RespError)
+    throw new ConnectionLost(`${options.target.addresses.map(printAddress).join()} is not a replica of Quorate`);
+  await work(new ImportWriter(target, limitsIn(await target.send(LIMITS_QUERY)), options, counts));
 }
 
 export const LIMITS_QUERY: readonly string[] = ["CONFIG", "GET", "proto-max-bulk-len"];

@@ -1,5 +1,5 @@
 // Temporary files of an import. They have no names, so the operating system frees them even if the process is killed.
-import { closeSync, mkdtempSync, openSync, readSync, rmSync, writeSync } from "node:fs";
+import { closeSync, mkdtempDisposableSync, openSync, readSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { ByteString } from "@quorate/machine";
@@ -22,12 +22,8 @@ export class TemporaryFile {
 
   constructor() {
     this.descriptor = onDisk(() => {
-      const directory = mkdtempSync(join(tmpdir(), "quorate-import-"));
-      try {
-        return openSync(join(directory, "data"), "w+", 0o600);
-      } finally {
-        rmSync(directory, { recursive: true });
-      }
+      using directory = mkdtempDisposableSync(join(tmpdir(), "quorate-import-"));
+      return openSync(join(directory.path, "data"), "w+", 0o600);
     });
   }
 

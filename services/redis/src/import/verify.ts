@@ -51,18 +51,10 @@ const INEXACT_MS = 1000;
 
 /** Compares both sides, and updates `counts` while it runs. */
 export async function verify(options: VerifyOptions, counts: VerifyCounts): Promise<void> {
-  const source = await RespClient.connectAny(options.source);
-  try {
-    const target = await RespClient.connectAny(options.target);
-    target.retries = RETRIES;
-    try {
-      await new Comparison(source, target, options, counts).run();
-    } finally {
-      target.close();
-    }
-  } finally {
-    source.close();
-  }
+  using source = await RespClient.connectAny(options.source);
+  using target = await RespClient.connectAny(options.target);
+  target.retries = RETRIES;
+  await new Comparison(source, target, options, counts).run();
 }
 
 class Comparison {

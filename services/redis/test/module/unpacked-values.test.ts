@@ -8,13 +8,9 @@ const WORDS = Array<string>(2000).fill("w");
 
 /** Calls `run`, and returns the number of strings that were decoded from entries of the store meanwhile. */
 function unpackedBy(run: () => void): number {
-  const sized = vi.spyOn(Unpacker.prototype, "sized");
-  try {
-    run();
-    return sized.mock.calls.length;
-  } finally {
-    sized.mockRestore();
-  }
+  using sized = vi.spyOn(Unpacker.prototype, "sized");
+  run();
+  return sized.mock.calls.length;
 }
 
 describe("the step limit counts the values in", () => {

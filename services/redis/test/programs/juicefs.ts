@@ -81,11 +81,7 @@ export async function mount(url: string): Promise<Mount> {
 
 /** Writes a file and calls fsync, so it resolves only when the file system has acknowledged the content. */
 export async function writeSynced(path: string, content: Uint8Array): Promise<void> {
-  const file = await open(path, "w");
-  try {
-    await file.writeFile(content);
-    await file.sync();
-  } finally {
-    await file.close();
-  }
+  await using file = await open(path, "w");
+  await file.writeFile(content);
+  await file.sync();
 }

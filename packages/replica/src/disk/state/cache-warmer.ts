@@ -89,15 +89,11 @@ export class CacheWarmer {
     const { size } = await stat(this.#path);
     if (size < FILE_BYTES_MIN || size > memoryShare * this.#probe.availableBytes()) return 0;
     // LMDB keeps its locks in another file, so closing this descriptor releases none of them.
-    const file = await open(this.#path);
-    try {
-      const buffer = Buffer.allocUnsafeSlow(4 * MIB);
-      let bytes = 0;
-      for (let at = 0; at < size && !this.#isStopped; at += buffer.length)
-        bytes += (await file.read(buffer, 0, buffer.length, at)).bytesRead;
-      return bytes;
-    } finally {
-      await file.close();
-    }
+    await using file = await open(this.#path);
+    const buffer = Buffer.allocUnsafeSlow(4 * MIB);
+    let bytes = 0;
+    for (let at = 0; at < size && !this.#isStopped; at += buffer.length)
+      bytes += (await file.read(buffer, 0, buffer.length, at)).bytesRead;
+    return bytes;
   }
 }

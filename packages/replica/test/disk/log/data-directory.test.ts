@@ -1,7 +1,7 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { readdirSync } from "node:fs";
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtempDisposable } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { LOADER, temporaryDirectory } from "@quorate/test-kit";
@@ -267,47 +267,43 @@ describe("openDataDirectory", () => {
   });
 
   it("refuses a directory that is open", async () => {
-    const directory = await mkdtemp(join(tmpdir(), "quorate-data-"));
-    const options = { ...CLUSTER, directory, durability: "fsync" as const, tuning: TUNING };
-    try {
-      await createDataDirectory({ ...CLUSTER, directory });
-      const [one, two] = await Promise.allSettled([openDataDirectory(options), openDataDirectory(options)]);
-      const opened = [one, two].filter((result) => result.status === "fulfilled");
-      expect(opened.length).toBe(1);
-      expect([one, two].find((result) => result.status === "rejected")?.reason).toSatisfy(
-        withCode("data-directory-in-use"),
-      );
-      await expect(openDataDirectory(options)).rejects.toSatisfy(withCode("data-directory-in-use"));
-      await opened[0]!.value.close();
-      await (await openDataDirectory(options)).close();
-    } finally {
-      await rm(directory, { recursive: true });
-    }
+    await using directory = await mkdtempDisposable(join(tmpdir(), "quorate-data-"));
+    const options = { ...CLUSTER, directory: directory.path, durability: "fsync" as const, tuning: TUNING };
+    await createDataDirectory({ ...CLUSTER, directory: directory.path });
+    const [one, two] = await Promise.allSettled([openDataDirectory(options), openDataDirectory(options)]);
+    const opened = [one, two].filter((result) => result.status === "fulfilled");
+    expect(opened.length).toBe(1);
+    expect([one, two].find((result) => result.status === "rejected")?.reason).toSatisfy(
+      withCode("data-directory-in-use"),
+    );
+    await expect(openDataDirectory(options)).rejects.toSatisfy(withCode("data-directory-in-use"));
+    await opened[0]!.value.close();
+    await (await openDataDirectory(options)).close();
   });
 
   it("opens the directory of a killed process with all durable records", async () => {
-    const directory = await mkdtemp(join(tmpdir(), "quorate-data-"));
-    const options = { ...CLUSTER, directory, durability: "fsync" as const, tuning: TUNING };
+    await using directory = await mkdtempDisposable(join(tmpdir(), "quorate-data-"));
+    const options = { ...CLUSTER, directory: directory.path, durability: "fsync" as const, tuning: TUNING };
     const program = join(import.meta.dirname, "hold-directory.ts");
-    try {
-      await createDataDirectory({ ...CLUSTER, directory });
-      const child = spawn(process.execPath, ["--conditions=@quorate/source", "--import", LOADER, program, directory], {
+    await createDataDirectory({ ...CLUSTER, directory: directory.path });
+    const child = spawn(
+      process.execPath,
+      ["--conditions=@quorate/source", "--import", LOADER, program, directory.path],
+      {
         stdio: ["ignore", "pipe", "inherit"],
-      });
-      await once(child.stdout, "data");
-      await expect(openDataDirectory(options)).rejects.toSatisfy(withCode("data-directory-in-use"));
-      child.kill("SIGKILL");
-      await once(child, "exit");
-      // Several openings find the stale lock at the same time, and one succeeds.
-      const results = await Promise.allSettled([1, 2, 3, 4].map(() => openDataDirectory(options)));
-      const opened = results.filter((result) => result.status === "fulfilled");
-      expect(opened.length).toBe(1);
-      expect(opened[0]!.value.start).toMatchObject({ kind: "restart" });
-      expect((await recordsOf(opened[0]!.value.blockLog!)).length).toBe(50);
-      await opened[0]!.value.close();
-    } finally {
-      await rm(directory, { recursive: true });
-    }
+      },
+    );
+    await once(child.stdout, "data");
+    await expect(openDataDirectory(options)).rejects.toSatisfy(withCode("data-directory-in-use"));
+    child.kill("SIGKILL");
+    await once(child, "exit");
+    // Several openings find the stale lock at the same time, and one succeeds.
+    const results = await Promise.allSettled([1, 2, 3, 4].map(() => openDataDirectory(options)));
+    const opened = results.filter((result) => result.status === "fulfilled");
+    expect(opened.length).toBe(1);
+    expect(opened[0]!.value.start).toMatchObject({ kind: "restart" });
+    expect((await recordsOf(opened[0]!.value.blockLog!)).length).toBe(50);
+    await opened[0]!.value.close();
   });
 });
 

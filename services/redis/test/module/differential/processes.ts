@@ -1,7 +1,7 @@
 // Applies the same steps in two processes, and compares the results. The processes differ in every setting that must not affect a
 // result.
 import { execFile } from "node:child_process";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtempDisposable, readFile, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { promisify } from "node:util";
@@ -78,29 +78,25 @@ export async function applyIn(
   { cacheBytes, flags, isMinified, node, warmsUp }: Variant,
   { config, runs }: Work,
 ): Promise<readonly string[]> {
-  const directory = await mkdtemp(join(tmpdir(), "quorate-differential-"));
-  const program = join(directory, "run.mjs");
-  const input = join(directory, "job");
-  const output = join(directory, "lines");
-  try {
-    await build({
-      entryPoints: [PROGRAM],
-      nodePaths: ["node_modules"],
-      outfile: program,
-      bundle: true,
-      format: "esm",
-      platform: "node",
-      target: "node26",
-      conditions: ["@quorate/source"],
-      plugins: [countedModules],
-      minify: isMinified,
-    });
-    await writeFile(input, JSON.stringify({ cacheBytes, config, runs, warmsUp } satisfies Job));
-    await promisify(execFile)(node, [...flags, program, input, output]);
-    return JSON.parse(await readFile(output, "utf8")) as string[];
-  } finally {
-    await rm(directory, { recursive: true, force: true });
-  }
+  await using directory = await mkdtempDisposable(join(tmpdir(), "quorate-differential-"));
+  const program = join(directory.path, "run.mjs");
+  const input = join(directory.path, "job");
+  const output = join(directory.path, "lines");
+  await build({
+    entryPoints: [PROGRAM],
+    nodePaths: ["node_modules"],
+    outfile: program,
+    bundle: true,
+    format: "esm",
+    platform: "node",
+    target: "node26",
+    conditions: ["@quorate/source"],
+    plugins: [countedModules],
+    minify: isMinified,
+  });
+  await writeFile(input, JSON.stringify({ cacheBytes, config, runs, warmsUp } satisfies Job));
+  await promisify(execFile)(node, [...flags, program, input, output]);
+  return JSON.parse(await readFile(output, "utf8")) as string[];
 }
 
 export interface Comparison {
