@@ -15,10 +15,8 @@ export const OPENING_MS = 3000;
 /** Tracks the period from the start of a server until its replica is ready for the first time. */
 export class Opening {
   isOver = false;
-  #resolve = (): void => {};
-  readonly over: Promise<void> = new Promise((resolve) => {
-    this.#resolve = resolve;
-  });
+  readonly #end = Promise.withResolvers<void>();
+  readonly over: Promise<void> = this.#end.promise;
   #checking: NodeJS.Timeout | undefined;
 
   /**
@@ -37,7 +35,7 @@ export class Opening {
   end(): void {
     this.isOver = true;
     clearInterval(this.#checking);
-    this.#resolve();
+    this.#end.resolve();
   }
 }
 

@@ -247,14 +247,8 @@ function toJson({ directory, genesis }: LocalClusterFiles, { members, pids, prox
 
 /** Turns signals, the end of the parent process and a time limit into requests to stop. */
 function listenForStop({ host }: Io, seconds: number | undefined): StopRequests & { end(): void } {
-  let resolveStop: () => void = () => undefined;
-  let resolveKill: () => void = () => undefined;
-  const requested = new Promise<void>((resolve) => {
-    resolveStop = resolve;
-  });
-  const killRequested = new Promise<void>((resolve) => {
-    resolveKill = resolve;
-  });
+  const { promise: requested, resolve: resolveStop } = Promise.withResolvers<void>();
+  const { promise: killRequested, resolve: resolveKill } = Promise.withResolvers<void>();
   let isStopping = false;
   const stop = (isInterrupt: boolean) => {
     if (isStopping && isInterrupt) resolveKill();

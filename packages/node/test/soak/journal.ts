@@ -36,13 +36,11 @@ export class Journal {
   isOver = false;
   readonly #print: (line: string) => void;
   readonly #start = performance.now();
-  #reject: (error: unknown) => void = () => {};
+  readonly #abortion = Promise.withResolvers<never>();
 
   constructor(print: (line: string) => void) {
     this.#print = print;
-    this.aborted = new Promise((_, reject) => {
-      this.#reject = reject;
-    });
+    this.aborted = this.#abortion.promise;
     this.aborted.catch(() => {});
   }
 
@@ -65,7 +63,7 @@ export class Journal {
   }
 
   abort(error: unknown): void {
-    this.#reject(error);
+    this.#abortion.reject(error);
   }
 
   measure(name: string, bytes: number): void {
