@@ -393,7 +393,7 @@ function textOrBytes(value: string): JsonReply {
   try {
     return utf8.decode(bytes);
   } catch {
-    return { base64: Buffer.from(bytes).toString("base64") };
+    return { base64: bytes.toBase64() };
   }
 }
 

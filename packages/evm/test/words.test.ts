@@ -37,7 +37,7 @@ const portable = load({});
 it.for(LENGTHS)("Node.js and a browser give the right values for the same price, which covers %i bytes", (length) => {
   const bytes = new Chance(`${length}`).bytes(length);
   const binary = Buffer.from(bytes).toString("latin1");
-  const hex = `0x${Buffer.from(bytes).toString("hex")}`;
+  const hex = `0x${bytes.toHex()}`;
   const hash = Buffer.from(keccak_256(bytes));
   const framed = Uint8Array.from([1, ...bytes, 2]);
   const cases: readonly [call: (functions: Functions) => unknown, value: unknown, bytesPerOp: number][] = [

@@ -12,8 +12,6 @@ import { commandWords, runCommand } from "./run-commands.ts";
  */
 const EPOCHS_MAX = 64;
 
-const base64 = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
-
 export async function getReceipt(exchange: Exchange): Promise<void> {
   const { replica } = exchange.server;
   const number = exchange.paramText("number");
@@ -27,7 +25,7 @@ export async function getReceipt(exchange: Exchange): Promise<void> {
     throw problem("NOQUORUM", `no quorum has signed receipt ${number} in time; try again, or ask another member`);
   // All requests that have waited for the same signatures continue together.
   if (!exchange.client.hasTime()) await exchange.nextTurn();
-  const receipt = base64(encodeReceipt({ ...proof, entry: bytesOf(reply.value) }));
+  const receipt = encodeReceipt({ ...proof, entry: bytesOf(reply.value) }).toBase64();
   exchange.sendJson(200, { receipt } satisfies ReceiptReport);
 }
 
@@ -36,7 +34,7 @@ export function getEpochs(exchange: Exchange): void {
   const epochs = replica.certificatesFrom(exchange.queryWhole("from", 0) ?? 0).slice(0, EPOCHS_MAX);
   exchange.sendJson(200, {
     epoch: replica.epoch.epoch,
-    epochs: epochs.map(base64),
+    epochs: epochs.map((epoch) => epoch.toBase64()),
     genesis: toHex(replica.genesisHash),
     logTime: Math.floor(replica.now()),
   } satisfies EpochsReport);

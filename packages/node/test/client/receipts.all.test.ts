@@ -166,7 +166,7 @@ describe("a receipt", () => {
     const entry = Uint8Array.of(1, 0, 1, 0, 0, 0, 0, 4);
     const previous = new Uint8Array(32);
     const signatures = signed(headStatement(cluster, 1, 1, hash(headInput(previous, hash(leafInput(entry))))));
-    const base64 = (bytes: Uint8Array) => Buffer.from(bytes).toString("base64");
+    const base64 = (bytes: Uint8Array) => bytes.toBase64();
     const forged = base64(encodeReceipt({ entry, previous, leaves: [], epoch: 1, signatures, epochs: [endAt(5)] }));
 
     const fooled = await createVerifier(printGenesis(genesis));

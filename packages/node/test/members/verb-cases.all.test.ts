@@ -120,7 +120,7 @@ describe("quorate join", () => {
     const next = { ...firstEpoch({ members, fault: { crash: 0, byzantine: 0 } }), epoch: 1, start: 1 };
     const header = { next, time: 0, digest: "00" };
     const signatures = new Map([[0, sign(null, epochEndStatement(toHex(genesisHash), header), privateKey)]]);
-    const ends = [Buffer.from(encodeEpochCertificate({ ...header, signatures })).toString("base64")];
+    const ends = [encodeEpochCertificate({ ...header, signatures }).toBase64()];
 
     // The thief is at the first address of the token. It passes on other inquiries, and stops the member before the joiner runs.
     let step: "joining" | "joined" | "deceived" = "joining";

@@ -67,7 +67,7 @@ function messageFor(own: CertificateHolder, theirs: number): CertificatesMessage
   const certificates: string[] = [];
   let bytes = 1024;
   for (const certificate of own.certificatesFrom(theirs).slice(0, CERTIFICATES_MAX)) {
-    const text = Buffer.from(certificate).toString("base64");
+    const text = certificate.toBase64();
     bytes += text.length;
     if (bytes > INQUIRY_BYTES_MAX) break;
     certificates.push(text);

@@ -56,6 +56,4 @@ export function printBallots(ballots: readonly Ballot[]): string {
 
 /** Serializes a value as JSON. Bytes that are not UTF-8 become `{ base64 }`, as in the HTTP API. */
 export const toJson = (value: unknown): string =>
-  JSON.stringify(value, (_, each: unknown) =>
-    each instanceof Uint8Array ? { base64: Buffer.from(each).toString("base64") } : each,
-  );
+  JSON.stringify(value, (_, each: unknown) => (each instanceof Uint8Array ? { base64: each.toBase64() } : each));
