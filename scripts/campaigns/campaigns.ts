@@ -25,6 +25,7 @@ import {
 } from "@quorate/sim";
 import { compareWithOracle } from "../../packages/engine/test/compare-with-oracle.ts";
 import { STRIKES } from "../../packages/sim/src/scenario/random-faults.ts";
+import { randomSlowScenario } from "../../packages/sim/src/scenario/random-slow-members.ts";
 import { detect } from "../../packages/sim/test/canary.ts";
 import { RARE_PATH_CANARIES } from "../../packages/sim/test/rare-path-canaries.ts";
 
@@ -208,6 +209,14 @@ export const links: Campaign = {
   to: 1_000,
   size: 50,
   run: (from, to) => runSeeds(from, to, randomLinkScenario),
+  report: reportSeeds,
+};
+
+export const slow: Campaign = {
+  about: "the other kinds, in which members apply commits too slowly",
+  to: 1_000,
+  size: 50,
+  run: (from, to) => runSeeds(from, to, randomSlowScenario),
   report: reportSeeds,
 };
 
