@@ -51,6 +51,9 @@ it.runIf(WITH_LARGE_PROGRAMS && chromium !== undefined)(
     await page.goto(`${await serve(host)}/quorate/`);
     for (const [words, title] of [
       ["fencing token", /lock/i],
+      ["cluster mode", /Clients in cluster mode/],
+      ["ElastiCache", /From ElastiCache/],
+      ["two data centres", /Two data centres/],
       ["多数派", /法定多数/],
     ] as const) {
       await page.getByRole("button", { name: "Search" }).click();
