@@ -7,6 +7,7 @@
 //   npm run bench -- failover          pauses of three replicas and of etcd during faults
 //   npm run bench -- proxy             pauses of a client of quorate proxy whose replica fails
 //   npm run bench -- rates             writes and reads, also through the proxy, compared with etcd and Redis
+//   npm run bench -- secure            writes through the proxy with TLS and a user, compared with etcd with both
 //   npm run bench -- etcd              the etcd API compared with etcd: rates, and the pause after a kill
 //   npm run bench -- jobs              BullMQ jobs compared with Redis
 //   npm run bench -- ledger            ERC-20 transfers and swaps, also through one URL and in batches, compared with CometBFT
@@ -101,6 +102,7 @@ const overview: Sections = {
   failover: (runs) => benchFailover(Number(runs ?? COMPARE_RUNS)),
   proxy: (runs) => benchProxy(Number(runs ?? COMPARE_RUNS)),
   rates: (runs) => benchRates(Number(runs ?? COMPARE_RUNS)),
+  secure: async (runs) => (await import("./compare/secure.ts")).benchSecure(Number(runs ?? COMPARE_RUNS)),
   etcd: async (runs) => (await import("./compare/etcd-api.ts")).benchEtcdApi(Number(runs ?? COMPARE_RUNS)),
   jobs: (runs) => benchJobs(Number(runs ?? COMPARE_RUNS)),
   ledger: async (runs) => (await import("./compare/ledger.ts")).benchLedger(Number(runs ?? COMPARE_RUNS)),

@@ -1,5 +1,12 @@
 // Prints the reports of fault runs: a few lines for each run, and a table for all.
-import { CONNECTIONS, type FaultReport, type FaultRunReport } from "./fault-run.ts";
+import {
+  CONNECTIONS,
+  type Fault,
+  type FaultReport,
+  type FaultRunReport,
+  SLOW_SYNC_MS,
+  type Target,
+} from "./fault-run.ts";
 import type { WindowReport } from "./load/messages.ts";
 
 export function printRun({ faults, load, machineLoad, rate }: FaultRunReport): string {
@@ -50,6 +57,39 @@ export function failoverTable(reports: readonly FaultRunReport[]): readonly obje
       "kinds of errors": [...errors.keys()].join("; "),
     };
   });
+}
+
+const FAULT_NAMES: Readonly<Record<Fault, string>> = {
+  none: "none",
+  kill: "`kill -9`",
+  freeze: "frozen",
+  "both ways": "disconnected",
+  sending: "cannot send",
+  receiving: "cannot receive",
+  "dead link": "one link is dead",
+  "half the CPU": "half the CPU time",
+  "slow disk": `each sync takes ${SLOW_SYNC_MS} ms longer`,
+};
+const COLUMNS: Readonly<Record<Target, string>> = {
+  "one replica": "Quorate",
+  leader: "etcd, at its leader",
+  follower: "etcd, at a follower",
+};
+
+/** Returns one row for each fault. Each cell has the medians of the pause, the share of the scheduled rate, and the p99. */
+export function comparisonTable(reports: readonly FaultRunReport[]): readonly object[] {
+  const all = reports.flatMap(({ faults, rate }) => faults.map((report) => ({ ...report, rate })));
+  const cellOf = (fault: string, target: string): string => {
+    const own = all.filter(({ injection }) => injection.fault === fault && injection.target === target);
+    const pause = median(own.map(({ during }) => during.replicaPauseMs));
+    const percent = median(own.map(({ during, rate }) => (100 * during.perConnection * CONNECTIONS) / rate));
+    const p99 = median(own.map(({ during }) => during.p99Ms));
+    return own.length === 0 ? "" : `${print(pause)} ms / ${print(percent)} % / ${print(p99)} ms`;
+  };
+  return Object.entries(FAULT_NAMES).map(([fault, name]) => ({
+    fault: name,
+    ...Object.fromEntries(Object.entries(COLUMNS).map(([target, column]) => [column, cellOf(fault, target)])),
+  }));
 }
 
 function print(ms: number | undefined): string {

@@ -1,5 +1,6 @@
-// Availability: what the clients of healthy replicas observe while another replica is killed, frozen or disconnected. etcd gets
-// the same data, rate and faults. The runs of both systems alternate, because the load of the machine changes.
+// Availability: what the clients of healthy replicas observe while another replica is killed, frozen, disconnected or slow. etcd
+// gets the same data, rate and faults, once at its leader and once at a follower.
+// The runs of both systems alternate, because the load of the machine changes.
 
 import { rmSync } from "node:fs";
 import { tmpdir } from "node:os";
@@ -9,8 +10,8 @@ import { main as runSimCommand } from "../../packages/sim/src/cli/main.ts";
 import { ETCD_VERSION, etcd } from "../../services/etcd/test/programs/tools.ts";
 import { type Bundle, copyBundle } from "./bundle.ts";
 import { startEtcd } from "./etcd.ts";
-import { commonNotes, failoverTable, printRun } from "./failover-table.ts";
-import { type Fault, type FaultRunOptions, type FaultRunReport, runWithFaults } from "./fault-run.ts";
+import { commonNotes, comparisonTable, failoverTable, printRun } from "./failover-table.ts";
+import { type Fault, type FaultRunOptions, type FaultRunReport, runWithFaults, type Target } from "./fault-run.ts";
 import { now } from "./load/clock.ts";
 import { startReplicas } from "./members.ts";
 import type { Network } from "./network.ts";
@@ -20,7 +21,7 @@ export interface FailoverOptions extends Omit<FaultRunOptions, "injections" | "h
 }
 
 export const WHOLE: Omit<FailoverOptions, "first"> = {
-  faults: ["none", "kill", "freeze", "both ways", "sending", "receiving"],
+  faults: ["none", "kill", "freeze", "both ways", "sending", "receiving", "dead link", "half the CPU"],
   size: 3,
   warmUpWrites: 100_000,
   // About half of the highest rate of the slower system on two cores.
@@ -38,22 +39,35 @@ export async function benchFailover(runs: number): Promise<Findings> {
   process.once("exit", bundle.remove);
   const reports: FaultRunReport[] = [];
   const etcdReports: FaultRunReport[] = [];
+  const furtherReports: FaultRunReport[] = [];
   for (let run = 0; run < runs; run++) {
     reports.push(await runQuorate({ ...WHOLE, first: run }, bundle, undefined));
     console.error(`run ${run + 1}: ${printRun(reports.at(-1)!)}`);
-    etcdReports.push(await runEtcd(program));
+    etcdReports.push(await runEtcd(program, WHOLE.faults, "leader"));
     console.error(`run ${run + 1} of etcd: ${printRun(etcdReports.at(-1)!)}`);
+    furtherReports.push(
+      await runEtcd(program, WHOLE.faults, "follower"),
+      await runQuorate({ ...WHOLE, faults: ["slow disk"], first: 0 }, bundle, undefined),
+      await runEtcd(program, ["slow disk"], "leader"),
+      await runEtcd(program, ["slow disk"], "follower"),
+    );
   }
   // The checking clients are further load, so their run is not among the compared ones.
   const checked = await runFailover({ ...WHOLE, first: runs }, bundle);
   console.error(`checked run: ${printRun(checked)}\n  history: ${checked.verdict}`);
   return {
     tables: {
+      faults: comparisonTable([...reports, ...etcdReports, ...furtherReports]),
       Quorate: failoverTable(reports),
       etcd: failoverTable(etcdReports),
       kill: killCourse(reports, etcdReports),
     },
-    notes: [...commonNotes(reports), ...checkNotes(checked), ...etcdNotes(etcdReports)],
+    notes: [
+      "faults: the longest pause / the share of the scheduled rate / the p99, for the clients of healthy members",
+      ...commonNotes(reports),
+      ...checkNotes(checked),
+      ...etcdNotes(etcdReports),
+    ],
   };
 }
 
@@ -89,9 +103,15 @@ function runQuorate(options: FailoverOptions, bundle: Bundle, history: string | 
   return runWithFaults(system, { ...options, injections, history });
 }
 
-function runEtcd(program: string): Promise<FaultRunReport> {
-  const injections = WHOLE.faults.map((fault) => ({ fault, target: "leader" }) as const);
-  const system = { protocol: "etcd", start: (network: Network) => startEtcd(network, program) } as const;
+function runEtcd(program: string, faults: readonly Fault[], target: Target): Promise<FaultRunReport> {
+  const injections = faults.map((fault) => ({ fault, target }));
+  // The first member has the slow disk. The member with the default election timeout becomes the leader.
+  const leader = target === "leader" ? 0 : 1;
+  const election = (index: number): readonly string[] =>
+    faults.includes("slow disk") && index !== leader
+      ? ["--initial-election-tick-advance=false", "--election-timeout=15000"]
+      : [];
+  const system = { protocol: "etcd", start: (network: Network) => startEtcd(network, program, election) } as const;
   return runWithFaults(system, { ...WHOLE, first: 0, injections, history: undefined });
 }
 

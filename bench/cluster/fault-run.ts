@@ -4,6 +4,7 @@
 // A member is unhealthy from the start of its fault until its clients are served again. The report covers the clients of all
 // other members.
 import { loadavg } from "node:os";
+import { withSlowSyncs } from "@quorate/test-kit";
 import { now, pause } from "./load/clock.ts";
 import type { LoadReport, ProtocolName, Window, WindowReport } from "./load/messages.ts";
 import { LoadGenerator } from "./load-generator.ts";
@@ -16,13 +17,17 @@ export interface System {
   start(network: Network): Promise<Members>;
 }
 
-export type Fault = "none" | "kill" | "freeze" | Cut;
+/**
+ * A disk cannot become slow while its member runs. So with `slow disk`, the first member has slow syncs during the whole run, and
+ * the run should have no other fault.
+ */
+export type Fault = "none" | "kill" | "freeze" | "half the CPU" | "slow disk" | "dead link" | Cut;
 
 /**
- * Selects the member into which a fault is injected. `leader` is for etcd. `one replica` is for Quorate, which has no
+ * Selects the member into which a fault is injected. `leader` and `follower` are for etcd. `one replica` is for Quorate, which has no
  * leader: the faults are then spread over the members in turn.
  */
-export type Target = "one replica" | "leader";
+export type Target = "one replica" | "leader" | "follower";
 
 export interface Injection {
   readonly fault: Fault;
@@ -33,6 +38,7 @@ export interface Durations {
   readonly calmMs: number;
   readonly deadMs: number;
   readonly frozenMs: number;
+  /** The duration of a cut, and of each fault that only makes a member or a link bad. */
   readonly cutMs: number;
   /** The minimum time for which the cluster is observed after the end of each fault. */
   readonly returnMs: number;
@@ -56,6 +62,8 @@ export interface FaultRunOptions extends Durations {
 }
 
 export interface FaultReport {
+  readonly injection: Injection;
+  /** The description of the injection. */
   readonly fault: string;
   readonly during: WindowReport;
   /**
@@ -77,6 +85,7 @@ export interface FaultRunReport {
 }
 
 export const CONNECTIONS = 64;
+export const SLOW_SYNC_MS = 40;
 const SETTLE_MS = 1_000;
 /**
  * The wait between the end of one fault and the injection of the next. Without it, a single pause in the cluster's writes could
@@ -92,14 +101,16 @@ const RETURN_MS_MAX = 20_000;
 
 export async function runWithFaults(system: System, options: FaultRunOptions): Promise<FaultRunReport> {
   const machineLoad = loadavg()[0]!;
-  const cuts = options.injections.map(({ fault }) => fault).filter(isCut);
+  const cuts = options.injections.map(({ fault }) => fault).filter(needsNamespaces);
   const problem = cuts.length > 0 ? namespacesProblem() : undefined;
   const network =
     cuts.length > 0 && problem === undefined ? inNamespaces(options.size) : await onLoopback(options.size);
+  const injections = options.injections.filter(({ fault }) => problem === undefined || !needsNamespaces(fault));
+  const hasSlowDisk = injections.some(({ fault }) => fault === "slow disk");
   let members: Members | undefined;
   let generator: LoadGenerator | undefined;
   try {
-    members = await system.start(network);
+    members = await system.start(hasSlowDisk ? withSlowDisk(network) : network);
     generator = new LoadGenerator(network);
     await generator.connect(CONNECTIONS, system.protocol, options.history !== undefined);
     const { rate, warmUpWrites } = options;
@@ -107,8 +118,7 @@ export async function runWithFaults(system: System, options: FaultRunOptions): P
     await generator.startSchedule(rate);
     await pause(SETTLE_MS);
     const injector = new Injector({ network, members, generator }, options);
-    for (const injection of options.injections) {
-      if (isCut(injection.fault) && problem !== undefined) continue;
+    for (const injection of injections) {
       await injector.inject(injection);
       await pause(REST_MS);
     }
@@ -116,7 +126,7 @@ export async function runWithFaults(system: System, options: FaultRunOptions): P
     if (load.lost > 0 || load.refusedReads > 0) console.error(`logs of the members: ${members.keepLogs()}`);
     const skipped =
       problem === undefined ? undefined : `NOT TESTED: cut links (${cuts.join(", ")}), because ${problem}`;
-    return { rate, faults: pairWindows(load.windows), skipped, load, machineLoad };
+    return { rate, faults: pairWindows(load.windows, injections), skipped, load, machineLoad };
   } catch (error) {
     if (members !== undefined) console.error(`logs of the members: ${members.keepLogs()}`);
     throw error;
@@ -127,8 +137,12 @@ export async function runWithFaults(system: System, options: FaultRunOptions): P
   }
 }
 
-function isCut(fault: Fault): fault is Cut {
-  return fault === "both ways" || fault === "sending" || fault === "receiving";
+const needsNamespaces = (fault: Fault): boolean => fault === "dead link" || fault in CUT_NAMES;
+
+function withSlowDisk(network: Network): Network {
+  const atReplica: Network["atReplica"] = (index, command) =>
+    network.atReplica(index, withSlowSyncs(command, index === 0 ? SLOW_SYNC_MS : 0));
+  return { ...network, atReplica };
 }
 
 const CUT_NAMES: Readonly<Record<Cut, string>> = {
@@ -162,7 +176,7 @@ class Injector {
         return this.#observe("none", [], calmMs);
       case "kill": {
         const killed = await this.#select(target, 0);
-        const name = `\`kill -9\` of ${target === "leader" ? "the leader" : target}`;
+        const name = `\`kill -9\` of ${target === "one replica" ? target : `the ${target}`}`;
         await this.#observe(name, [killed], deadMs, () => members.kill(killed));
         return this.#observe(name + RETURN, [killed], returnMs, () => members.restart(killed), killed);
       }
@@ -171,6 +185,26 @@ class Injector {
         const name = `${target} frozen for ${frozenMs / 1_000} s`;
         await this.#observe(name, [frozen], frozenMs, () => members.freeze(frozen));
         return this.#observe(name + RETURN, [frozen], returnMs, () => members.thaw(frozen), frozen);
+      }
+      case "half the CPU": {
+        const slow = await this.#select(target, 0);
+        const name = `${target} has half the CPU time`;
+        const end = members.throttle(slow);
+        await this.#observe(name, [slow], cutMs);
+        return this.#observe(name + RETURN, [slow], returnMs, end, slow);
+      }
+      case "slow disk": {
+        const isLeader = target !== "one replica" && (await this.#run.generator.findLeader()) === 0;
+        if (isLeader !== (target === "leader")) throw new Error(`the member with the slow disk is no ${target}`);
+        return this.#observe(`${target} syncs ${SLOW_SYNC_MS} ms slower`, [0], cutMs);
+      }
+      case "dead link": {
+        // The other end is never the leader. Both ends count as healthy, because each still reaches a quorum.
+        const one = await this.#select(target, 1);
+        const name = `${target} loses one link for ${cutMs / 1_000} s`;
+        const heal = network.links!.cutBetween(one, (one + 1) % this.#options.size);
+        await this.#observe(name, [], cutMs);
+        return this.#observe(name + RETURN, [], returnMs, heal);
       }
       default: {
         const cut = await this.#select(target, 2);
@@ -183,7 +217,9 @@ class Injector {
 
   async #select(target: Target, turn: number): Promise<number> {
     const { first, size } = this.#options;
-    return target === "leader" ? await this.#run.generator.findLeader() : (first + turn) % size;
+    if (target === "one replica") return (first + turn) % size;
+    const leader = await this.#run.generator.findLeader();
+    return target === "leader" ? leader : (leader + 1) % size;
   }
 
   /**
@@ -205,10 +241,13 @@ class Injector {
   }
 }
 
-function pairWindows(windows: readonly WindowReport[]): readonly FaultReport[] {
+function pairWindows(windows: readonly WindowReport[], injections: readonly Injection[]): readonly FaultReport[] {
   return windows
     .filter(({ name }) => !name.endsWith(RETURN))
-    .map((during) => {
-      return { fault: during.name, during, after: windows.find(({ name }) => name === during.name + RETURN) };
-    });
+    .map((during, at) => ({
+      injection: injections[at]!,
+      fault: during.name,
+      during,
+      after: windows.find(({ name }) => name === during.name + RETURN),
+    }));
 }

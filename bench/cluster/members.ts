@@ -15,6 +15,8 @@ import type { Network } from "./network.ts";
 
 const READY_MS = 120_000;
 const POLL_MS = 20;
+/** Half of the period of a CPU quota in Linux, Docker and Kubernetes. */
+const SLICE_MS = 50;
 
 export interface Program {
   readonly name: string;
@@ -66,6 +68,22 @@ export class Members {
 
   thaw(index: number): void {
     this.#process(index).kill("SIGCONT");
+  }
+
+  /**
+   * Halves the CPU time that a member can get, by stopping it for every second slice of time, as a quota of a container does.
+   * Returns the function that ends that.
+   */
+  throttle(index: number): () => void {
+    let isStopped = false;
+    const timer = setInterval(() => {
+      isStopped = !isStopped;
+      this.#process(index).kill(isStopped ? "SIGSTOP" : "SIGCONT");
+    }, SLICE_MS);
+    return () => {
+      clearInterval(timer);
+      this.thaw(index);
+    };
   }
 
   /** Starts or restarts a member, and resolves when it serves. */

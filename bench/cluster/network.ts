@@ -33,6 +33,8 @@ export interface Network {
   readonly links?: {
     cut(index: number, direction: Cut): void;
     heal(index: number, direction: Cut): void;
+    /** Cuts only the link between two members, in both directions. Returns the function that restores it. */
+    cutBetween(one: number, other: number): () => void;
   };
   /** Removes the network. It is safe to call this twice. */
   remove(): void;
@@ -123,6 +125,11 @@ export function inNamespaces(replicas: number): Network {
     const others = all.filter((other) => other !== index);
     return direction === "sending" ? others.map((other) => [index, other]) : others.map((other) => [other, index]);
   };
+  // A wrong hardware address cuts one direction only.
+  const drop = (from: number, to: number): string =>
+    ip("-n", namespaceOf(from), "neigh", "replace", host(to), "lladdr", UNUSED_MAC, "nud", "permanent", "dev", "cable");
+  const deliver = (from: number, to: number): string =>
+    ip("-n", namespaceOf(from), "neigh", "del", host(to), "dev", "cable");
   return {
     members: all.map((index) => ({ redis: at(index, 7_001), http: at(index, 8_001), peer: at(index, 9_001) })),
     flags: ["--insecure"],
@@ -131,18 +138,19 @@ export function inNamespaces(replicas: number): Network {
     links: {
       cut(index, direction) {
         if (direction === "both ways") ip("-n", hub, "link", "set", `port${index}`, "down");
-        // A wrong hardware address cuts one direction only.
-        else
-          for (const [from, to] of cutPairs(index, direction)) {
-            const entry = [host(to), "lladdr", UNUSED_MAC, "nud", "permanent", "dev", "cable"];
-            ip("-n", namespaceOf(from), "neigh", "replace", ...entry);
-          }
+        else for (const pair of cutPairs(index, direction)) drop(...pair);
       },
       heal(index, direction) {
         if (direction === "both ways") ip("-n", hub, "link", "set", `port${index}`, "up");
-        else
-          for (const [from, to] of cutPairs(index, direction))
-            ip("-n", namespaceOf(from), "neigh", "del", host(to), "dev", "cable");
+        else for (const pair of cutPairs(index, direction)) deliver(...pair);
+      },
+      cutBetween(one, other) {
+        drop(one, other);
+        drop(other, one);
+        return () => {
+          deliver(one, other);
+          deliver(other, one);
+        };
       },
     },
     remove() {

@@ -3,7 +3,7 @@
 import { randomBytes, randomInt } from "node:crypto";
 import { connect, type Socket } from "node:net";
 import type { Address } from "@quorate/server";
-import { bytesField, PUT } from "../cluster/load/etcd.ts";
+import { bytesField } from "../cluster/load/etcd.ts";
 import { GrpcConnection, GrpcError, grpcMessage, grpcMethod } from "../cluster/load/grpc.ts";
 import { INSERT_BYTES, KEYS, type LoadOptions, VALUE_BYTES } from "./messages.ts";
 
@@ -24,11 +24,10 @@ const LETTERS = randomBytes(2 ** 20).toString("base64");
 const keyOf = (number: number): string => `key:${String(number).padStart(8, "0")}`;
 
 export async function openClient(
-  protocol: LoadOptions["protocol"],
-  operation: LoadOptions["operation"],
+  { operation, protocol, signIn }: LoadOptions,
   { host, port }: Address,
 ): Promise<Client> {
-  if (protocol === "etcd") return await openEtcd(operation, { host, port });
+  if (protocol === "etcd") return await openEtcd(operation, { host, port }, signIn?.[0]);
   const callback = (length: number): boolean => {
     client.read(INPUT.subarray(0, length));
     return true;
@@ -36,6 +35,7 @@ export async function openClient(
   const socket = connect({ host, port, noDelay: true, onread: { buffer: INPUT, callback } });
   const client: RedisClient = new RedisClient(socket, operation);
   await new Promise<void>((resolve, reject) => socket.once("connect", resolve).once("error", reject));
+  if (signIn !== undefined) await client.signIn(signIn);
   return client;
 }
 
@@ -64,6 +64,15 @@ class RedisClient implements Client {
     if ((isFirst && bytes[0] !== this.#firstByte) || this.#missingBytes < 0)
       throw new Error(`redis: unexpected answer ${bytes.toString("latin1", 0, 200)}`);
     if (this.#missingBytes === 0) this.#done();
+  }
+
+  /** Only a client that writes can sign in, because it expects `OK` as each answer. */
+  signIn(words: readonly string[]): Promise<void> {
+    return new Promise((resolve) => {
+      this.#done = resolve;
+      this.#missingBytes = this.#answerBytes;
+      this.#socket.write(respOf(["AUTH", ...words]));
+    });
   }
 
   send(count: number, done: () => void): void {
@@ -105,24 +114,27 @@ function respOf(words: readonly string[]): Buffer {
   return Buffer.from(`*${words.length}\r\n${words.map((word) => `$${word.length}\r\n${word}\r\n`).join("")}`);
 }
 
-const RANGE = grpcMethod("/etcdserverpb.KV/Range");
-
-function openEtcd(operation: LoadOptions["operation"], address: Address): Promise<Client> {
+function openEtcd(operation: LoadOptions["operation"], address: Address, token: string | undefined): Promise<Client> {
+  const method = grpcMethod(`/etcdserverpb.KV/${operation === "read" ? "Range" : "Put"}`, token);
   const next = etcdRequests[operation]();
   return new Promise((resolve) => {
     const send = (count: number, done: () => void): void => {
       let missing = count;
-      connection.call(operation === "read" ? RANGE : PUT, Array.from({ length: count }, next), (answer) => {
+      connection.call(method, Array.from({ length: count }, next), (answer) => {
         if (answer instanceof GrpcError) throw new Error(`etcd: unexpected answer ${answer.reason}`);
         if (--missing === 0) done();
       });
     };
-    const connection = new GrpcConnection(address, {
-      opened: () => resolve({ send, close: () => connection.close() }),
-      ended(reason) {
-        throw new Error(`etcd: the connection has ended: ${reason}`);
+    const connection = new GrpcConnection(
+      address,
+      {
+        opened: () => resolve({ send, close: () => connection.close() }),
+        ended(reason) {
+          throw new Error(`etcd: the connection has ended: ${reason}`);
+        },
       },
-    });
+      token !== undefined,
+    );
   });
 }
 

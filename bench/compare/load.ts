@@ -7,16 +7,14 @@ const {
   connections,
   countMax = Number.POSITIVE_INFINITY,
   ms,
-  operation,
   perSecond = Number.POSITIVE_INFINITY,
   pipeline,
-  protocol,
   targets,
   warmUpMs,
 } = options;
 
 const clients = await Promise.all(
-  Array.from({ length: connections }, (_, at) => openClient(protocol, operation, targets[at % targets.length]!)),
+  Array.from({ length: connections }, (_, at) => openClient(options, targets[at % targets.length]!)),
 );
 const latencies: number[] = [];
 const beganAt = performance.now();

@@ -5,6 +5,8 @@ export interface LoadOptions {
   readonly protocol: "redis" | "etcd";
   /** The addresses of the servers, over which the connections are spread. */
   readonly targets: readonly Address[];
+  /** The arguments of `AUTH` for Redis. For etcd, it is one token, and the connections then use TLS. */
+  readonly signIn?: readonly string[] | undefined;
   readonly connections: number;
   /** The number of commands that a connection sends together. It waits for all their answers before it sends the next batch. */
   readonly pipeline: number;

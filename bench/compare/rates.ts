@@ -21,7 +21,7 @@ const LOADS: readonly Load[] = [
 /** The time at the start of each run in which the new connections are not yet measured. */
 const SETTLING_MS = 500;
 
-interface Server {
+export interface Server extends Pick<LoadOptions, "signIn"> {
   readonly name: string;
   readonly protocol: LoadOptions["protocol"];
   readonly hasJit: boolean;
@@ -77,16 +77,18 @@ async function startServers(): Promise<readonly Server[]> {
   ];
 }
 
-function contenderOf({ hasJit, pids, ports, protocol }: Server, load: Load): Contender {
+export function contenderOf({ hasJit, pids, ports, protocol, signIn }: Server, load: Load): Contender {
   const targets = ports.map((port) => ({ host: "127.0.0.1", port }));
   return {
     hasJit,
     run: (ms) =>
-      withCpu(pids, async () => ({ ...(await runLoad({ ...load, protocol, targets, warmUpMs: SETTLING_MS, ms })) })),
+      withCpu(pids, async () => ({
+        ...(await runLoad({ ...load, protocol, signIn, targets, warmUpMs: SETTLING_MS, ms })),
+      })),
   };
 }
 
-function nameOf({ connections, operation, pipeline }: Load): string {
+export function nameOf({ connections, operation, pipeline }: Load): string {
   const batches = pipeline === 1 ? "" : ` × ${pipeline}`;
   return `${operation}s, ${connections} connection${connections === 1 ? "" : "s"}${batches}`;
 }

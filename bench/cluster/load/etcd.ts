@@ -6,7 +6,7 @@ import { GrpcConnection, GrpcError, grpcMessage, grpcMethod } from "./grpc.ts";
 import type { Target } from "./messages.ts";
 import type { Line, LineListener, Protocol, Reader } from "./protocol.ts";
 
-export const PUT: Buffer = grpcMethod("/etcdserverpb.KV/Put");
+const PUT: Buffer = grpcMethod("/etcdserverpb.KV/Put");
 const TXN = "/etcdserverpb.KV/Txn";
 const STATUS = "/etcdserverpb.Maintenance/Status";
 /** The maximum number of keys in one read, which is etcd's limit on the operations in a transaction. */

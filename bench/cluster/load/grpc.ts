@@ -3,6 +3,7 @@
 //
 // It supports only what the loads need: requests of less than 16 KiB, and so few open calls that the server's window suffices.
 import { connect, type Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
 import type { Address } from "@quorate/server";
 import { FLAGS, FRAME_HEAD_BYTES, readUint31, TYPES } from "../../../services/etcd/src/http2/frames.ts";
 import { HpackDecoder } from "../../../services/etcd/src/http2/hpack.ts";
@@ -29,7 +30,7 @@ export class GrpcError {
 }
 
 /** Returns the header block for calls of a method. A zero byte begins a literal header, and all lengths are below 127. */
-export function grpcMethod(path: string): Buffer {
+export function grpcMethod(path: string, token?: string): Buffer {
   const headers = {
     ":method": "POST",
     ":scheme": "http",
@@ -37,6 +38,7 @@ export function grpcMethod(path: string): Buffer {
     ":authority": "localhost",
     "content-type": "application/grpc",
     te: "trailers",
+    ...(token && { token }),
   };
   const sized = (text: string): string => String.fromCharCode(text.length) + text;
   return Buffer.from(
@@ -63,13 +65,18 @@ export class GrpcConnection {
   #consumed = 0;
   #isOpen = false;
 
-  constructor({ host, port }: Address, listener: Pick<LineListener, "opened" | "ended">) {
+  constructor({ host, port }: Address, listener: Pick<LineListener, "opened" | "ended">, hasTls = false) {
     this.#listener = listener;
     const callback = (length: number): boolean => {
       this.#read(INPUT.subarray(0, length));
       return true;
     };
-    this.#socket = connect({ host, port, noDelay: true, onread: { buffer: INPUT, callback } });
+    const options = { host, port, onread: { buffer: INPUT, callback } };
+    // The benchmark has just started the server, with a certificate that the server has signed itself.
+    this.#socket = hasTls
+      ? connectTls({ ...options, ALPNProtocols: ["h2"], rejectUnauthorized: false })
+      : connect(options);
+    this.#socket.setNoDelay(true);
     this.#socket.on("error", () => undefined).on("close", this.#ended);
     this.#socket.write(Buffer.concat([Buffer.from(PREFACE), frame(TYPES.SETTINGS, 0, 0, LARGE_STREAM_WINDOW)]));
   }

@@ -68,6 +68,10 @@ export interface WindowReport {
   readonly replicaPauseMs: number;
   /** The latency of the slowest write to a healthy replica, measured from the time at which the write was due. */
   readonly slowestMs: number;
+  /** The 99th percentile of that latency. Failed writes have no latency, and show only in `perConnection`. */
+  readonly p99Ms: number;
+  /** The writes that were acknowledged in the window, for each second and each connection to a healthy replica. */
+  readonly perConnection: number;
   /** The time from the start of the reported period until a replica that had a fault answered a write again; -1 if it did not. */
   readonly backMs: number;
   /**

@@ -24,7 +24,7 @@ function seen(...writers: Seen["writers"]): Seen {
 describe("the report of a window", () => {
   it("contains the interval between two writes as the pause if all writes are answered", () => {
     const report = reportWindow(calm, seen(connection(0), connection(1)));
-    expect(report).toMatchObject({ pauseMs: 10, slowestMs: 1, writes: 200 });
+    expect(report).toMatchObject({ pauseMs: 10, slowestMs: 1, p99Ms: 1, perConnection: 100, writes: 200 });
   });
 
   it("contains a pause of a replica only if none of its connections is answered", () => {

@@ -27,25 +27,26 @@ export function reportWindow(window: Window, seen: Seen): WindowReport {
     const doneAt = healthyWriters.filter((writer) => writer.replica === replica).flatMap((writer) => writer.doneAt);
     return { replica, doneAt: doneAt.sort((left, right) => left - right) };
   });
-  let writes = 0;
-  let slowestMs = 0;
+  const latencies: number[] = [];
   for (const { doneAt, dueAt, replica } of healthyWriters) {
     const healthy = healthyPeriod(window, replica, seen);
     for (const [at, due] of dueAt.entries()) {
-      if (due < from || due >= to) continue;
-      writes++;
-      slowestMs = Math.max(slowestMs, Math.min(doneAt[at]!, healthy.to) - due);
+      if (due >= from && due < to) latencies.push(Math.min(doneAt[at]!, healthy.to) - due);
     }
   }
+  latencies.sort((left, right) => left - right);
+  const acknowledged = replicas.flatMap(({ doneAt }) => doneAt).filter((at) => at >= from && at < to).length;
   const inWindow = errors.filter(({ at }) => at >= from && at < to);
   return {
     name,
-    writes,
+    writes: latencies.length,
     pauseMs: longest.ms,
     pauseAt: longest.at,
     pauseAfterMs: longest.after,
     replicaPauseMs: longestPause(window, seen, replicas).ms,
-    slowestMs,
+    slowestMs: latencies.at(-1) ?? 0,
+    p99Ms: latencies[Math.floor(0.99 * latencies.length)] ?? 0,
+    perConnection: (1_000 * acknowledged) / (to - from) / healthyWriters.length,
     backMs: firstAnswerAfterFault(window, seen),
     course: courseAround(from, healthyWriters),
     stallMs: Math.max(0, ...stalls.filter(({ at, ms }) => at + ms > from && at < to).map(({ ms }) => ms)),

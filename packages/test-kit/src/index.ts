@@ -11,6 +11,7 @@ export { decode, encode, printReply, RespClient, type Wire } from "./resp.ts";
 export { atScale, type Scale, scaled } from "./scale.ts";
 export { SEED } from "./seed.ts";
 export { type SlowSteps, useSlowSteps } from "./slow-steps.ts";
+export { withSlowSyncs } from "./slow-syncs.ts";
 export { temporaryDirectory } from "./temporary-directory.ts";
 export { usedBytes } from "./used-bytes.ts";
 export { pause, waitUntil } from "./wait.ts";

@@ -14,7 +14,7 @@ import { Status } from "./status.ts";
 export interface EtcdAddress {
   /** The URL of the etcd server, such as `http://127.0.0.1:2379`. */
   readonly url: string;
-  readonly tls?: Pick<SecureClientSessionOptions, "ca" | "cert" | "key"> | undefined;
+  readonly tls?: Pick<SecureClientSessionOptions, "ca" | "cert" | "key" | "rejectUnauthorized"> | undefined;
   readonly user?: { readonly name: string; readonly password: string } | undefined;
 }
 

@@ -44,20 +44,21 @@ export async function startQuorate(
 
 /**
  * Starts three members of a real etcd, and lists the leader last. The members use TLS among themselves, as replicas of Quorate
- * do.
+ * do. With `hasTls`, their clients need TLS too, and the certificates are self-signed.
  */
-export async function startEtcd(): Promise<Members> {
+export async function startEtcd({ hasTls = false } = {}): Promise<Members> {
   const ports = await freePorts(2 * INDEXES.length);
   const folder = temporaryDirectory("etcd");
   const peerOf = (index: number): string => `https://127.0.0.1:${ports[2 * index + 1]}`;
   const members = INDEXES.map((index) => {
-    const url = `http://127.0.0.1:${ports[2 * index]}`;
+    const url = `${hasTls ? "https" : "http"}://127.0.0.1:${ports[2 * index]}`;
     const command = [
       ...[etcd(), "--name", `e${index}`, "--data-dir", join(folder, `e${index}`), "--peer-auto-tls"],
       ...["--initial-cluster", INDEXES.map((each) => `e${each}=${peerOf(each)}`).join(",")],
       ...["--listen-client-urls", url, "--advertise-client-urls", url],
       ...["--listen-peer-urls", peerOf(index), "--initial-advertise-peer-urls", peerOf(index)],
       ...["--watch-progress-notify-interval", "1s", "--log-level", "error"],
+      ...(hasTls ? ["--auto-tls"] : []),
     ];
     return { url, command, child: startProcess(command), isLeader: false };
   });
@@ -77,7 +78,9 @@ export async function startEtcd(): Promise<Members> {
 }
 
 async function hasLeader(member: { readonly url: string; isLeader: boolean }): Promise<boolean> {
-  const client = await EtcdClient.connect(member).catch(() => undefined);
+  const client = await EtcdClient.connect({ url: member.url, tls: { rejectUnauthorized: false } }).catch(
+    () => undefined,
+  );
   type Status = { readonly leader: object; readonly header: { readonly memberId: object } };
   const status = await client?.call<Status>("Status", {}).catch(() => undefined);
   client?.close();
