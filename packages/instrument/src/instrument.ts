@@ -28,6 +28,11 @@ export interface InstrumentOptions {
    */
   readonly hasGuards?: boolean;
   /**
+   * Whether each command evaluates the file again, as `importCounted` does for a module of `defineModule`. Such a file cannot hide
+   * state, and its top level pays like a command. It gets the counters from its bundle, instead of importing them. Default: false.
+   */
+  readonly startsFresh?: boolean;
+  /**
    * Called if the file has code whose work cannot be counted, with one message for each such place. By default, an
    * `UncountableError` is thrown.
    */
@@ -67,6 +72,7 @@ export function instrument(source: string, options: InstrumentOptions): Instrume
     hasByteStrings = false,
     hasGuards = true,
     isInterpreter = false,
+    startsFresh = false,
     relativeSpecifierOf = (specifier) => specifier,
   } = options;
   const plain = transformSync(source, {
@@ -85,14 +91,15 @@ export function instrument(source: string, options: InstrumentOptions): Instrume
     const place = new SourceMap(JSON.parse(plain.map)).findEntry(lines.length - 1, lines.at(-1)!.length);
     refusals.push(`${file}:${"originalLine" in place ? place.originalLine + 1 : 1}: ${why}`);
   };
-  findKeptState(program, (node, name) =>
-    refuse(node, `'${name}' keeps state between commands; store it in records, or use cached() of @quorate/machine`),
-  );
+  // In a file that starts fresh, such a variable is harmless. But its author expects a value that the next command would not find.
+  const advice = startsFresh ? "store it with state.set" : "store it in records, or use cached() of @quorate/machine";
+  findKeptState(program, (node, name) => refuse(node, `'${name}' keeps state between commands; ${advice}`));
   const output = rewrite(plain.code, program, {
     fileName: basename(file),
     isInterpreter,
     hasByteStrings,
     hasGuards,
+    startsFresh,
     hasBigInts: /bigint|\b\d\w*n\b/i.test(source),
     isLibrary: (specifier, name) =>
       !specifier.startsWith(".") && !COUNTED_PACKAGE.test(specifier) && name !== "invariant",

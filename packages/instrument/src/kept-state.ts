@@ -3,6 +3,7 @@
 //
 // The search cannot see state inside an object that changes itself, or inside a closure. The tests that compare counts find that.
 // At run time, `guards.ts` of `@quorate/counters` refuses top-level iterators, and registers regular expressions to be reset.
+// A module of `defineModule` needs none of that, because `realm.ts` prevents state. There, this search only explains a mistake.
 import type { Program } from "acorn";
 import {
   childrenOf,

@@ -137,7 +137,7 @@ export const CLASSES: ReadonlySet<string> = new Set(
   words("DataView Error Function RangeError SyntaxError TextDecoder TextEncoder TypeError"),
 );
 
-/** The additional globals that code at the top level of a file may use, because such code runs once, and without input. */
+/** The additional globals that code at the top level of a file may use, because such code has no input. */
 export const TOP_LEVEL_GLOBALS: ReadonlySet<string> = new Set(["globalThis", "RegExp"]);
 
 /** The estimated bytes of each kind of object that an expression creates. */

@@ -3,6 +3,7 @@ export { Budget } from "./accounts/budget.ts";
 export { unpackMeta } from "./accounts/meta.ts";
 export { countRecord } from "./accounts/records.ts";
 export { UsageTable } from "./accounts/usage.ts";
+export { checkDepth } from "./authoring/module-state.ts";
 export { errorWords } from "./base/error-words.ts";
 export { META_KEY, SMALL_RECORD_BYTES } from "./base/layout.ts";
 export { BUILT_IN_MODULES } from "./built-in.ts";
