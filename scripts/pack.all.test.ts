@@ -10,7 +10,7 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import { freeOffset, freePorts, startProcess, temporaryDirectory, waitUntil } from "@quorate/test-kit";
 import { beforeAll, describe, expect, it, type TestContext } from "vitest";
-import { guidePrograms, withPorts } from "../packages/node/test/embedding/guide.ts";
+import { guidePrograms, withPorts, writeGuideFiles } from "../packages/node/test/embedding/guide.ts";
 import { type BuiltPackage, buildPackages } from "./build/build.ts";
 import { STABLE_PACKAGES, stableApiOf } from "./build/stable-api.ts";
 import { checkAuction, checkJobRunner, checkPresence } from "./testing/check-examples.ts";
@@ -106,6 +106,8 @@ describe("the published packages", () => {
       (code) => code.match(/(?<=^(?:import .*|\}) from ")(?!node:|\.)(@[^/]+\/)?[^/"]+/gm) ?? [],
     );
     expect(imported).toContain("lmdb");
+    // Only a program that loads its own module needs the frozen realm.
+    expect(dependencies).not.toHaveProperty("ses");
     expect(imported.filter((name) => name.startsWith("@quorate/") || !(name in dependencies))).toEqual([]);
     const sources: string[] = texts(".map").flatMap((map) => JSON.parse(map).sources);
     expect(sources.filter((path) => path.endsWith("counters/src/prices.ts"))).toHaveLength(1);
@@ -202,6 +204,7 @@ describe("the published packages", () => {
         filter: (path) => !path.endsWith(".json"),
       });
     const programs = guidePrograms();
+    writeGuideFiles(program);
     const ports = await freePorts(3);
     for (const [at, { code }] of programs.entries())
       writeFileSync(join(program, `block-${at}.ts`), withPorts(code, ports));
@@ -209,7 +212,7 @@ describe("the published packages", () => {
     // The condition of the workspace must not select files that the packages lack.
     await compile("tsconfig.conditions.json", { noEmit: true, types: ["node"], customConditions: ["@quorate/source"] });
     // One program has a loop that would never end if the module and the replica had different copies of the counters.
-    expect(programs.some(({ code }) => code.includes("for (;;);"))).toBe(true);
+    expect(readFileSync(join(program, "spin.ts"), "utf8")).toContain("for (;;);");
     for (const node of NODES) {
       const start = async (file: string, ...flags: string[]): Promise<string> =>
         (await run(node, [...flags, join(program, "out", file)], options()).catch(throwWithSignal)).stdout;
@@ -221,6 +224,32 @@ describe("the published packages", () => {
       checkAuction(await start("auction/main.js"));
       checkPresence(await start("presence/main.js"));
     }
+  });
+
+  it("bundle and run the auction, and the programs of docs/embedding.md that load a module", async (context) => {
+    needsInstallation(context);
+    const folder = join(home, "bundled");
+    cpSync(join(root, "examples/auction"), folder, { recursive: true, filter: (path) => !path.endsWith(".json") });
+    writeGuideFiles(folder);
+    const script = `
+      import { countModules } from "@quorate/instrument";
+      import { build } from "esbuild";
+      const plugins = [countModules(/(auction|spin|tickets)\\.ts$/)];
+      const options = { bundle: true, platform: "node", format: "esm", external: ["quorate", "@quorate/*"], plugins };
+      await build({ ...options, entryPoints: ["bundled/entry.ts"], outfile: "bundle.js" });`;
+    const loading = /const (\{ \w+ \}) = await importCounted<typeof import\((".*?")\)>.*/;
+    const outputOf = async (code: string): Promise<string> => {
+      expect(code).toMatch(loading);
+      writeFileSync(join(folder, "entry.ts"), code.replace(loading, "import $1 from $2;"));
+      await run(process.execPath, ["--input-type=module", "-e", script], options());
+      expect(readFileSync(join(home, "bundle.js"), "utf8")).toContain('from "@quorate/instrument/realm"');
+      return (await run(process.execPath, ["bundle.js"], options()).catch(throwWithSignal)).stdout;
+    };
+    checkAuction(await outputOf(readFileSync(join(folder, "main.ts"), "utf8")));
+    const programs = guidePrograms().filter(({ code }) => code.includes("importCounted"));
+    expect(programs).toHaveLength(2);
+    for (const { code, output, title } of programs)
+      expect((await outputOf(code)).trim().split("\n"), title).toEqual(output);
   });
 
   it("compile without the types of Node.js, and the client with those of browsers", async (context) => {

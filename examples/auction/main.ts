@@ -7,7 +7,7 @@ import { call, createLocalCluster } from "quorate";
 import type { Lot } from "./auction.ts";
 import { serve } from "./server.ts";
 
-// Counted code cannot stall a replica or fill its heap.
+// A module that is loaded in this way cannot stall a replica, fill its heap, or keep state in memory.
 const { auction } = await importCounted<typeof import("./auction.ts")>(new URL("auction.ts", import.meta.url));
 const cluster = await createLocalCluster({ replicas: 3, modules: [auction] });
 const servers = await Promise.all(cluster.replicas.map((replica) => serve(replica!)));

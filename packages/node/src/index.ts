@@ -118,6 +118,7 @@ export function newGenesis(options: GenesisOptions): Genesis {
 
 /**
  * Makes a module from plain functions. Give it to every replica in the option `modules`. Its commands are named `MODULE.COMMAND`.
+ * Load its file with `importCounted` of `@quorate/instrument`; otherwise nothing limits its work or keeps it deterministic.
  *
  * @example
  * const auction = defineModule({

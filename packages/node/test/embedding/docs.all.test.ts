@@ -6,7 +6,7 @@ import { fileURLToPath, pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import { freePorts } from "@quorate/test-kit";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { guidePrograms, withPorts } from "./guide.ts";
+import { guidePrograms, withPorts, writeGuideFiles } from "./guide.ts";
 
 const root = fileURLToPath(new URL("../../../..", import.meta.url));
 const shown = guidePrograms();
@@ -18,6 +18,7 @@ const node = (...args: string[]) => promisify(execFile)(process.execPath, args, 
 
 beforeAll(async () => {
   mkdirSync(directory, { recursive: true });
+  writeGuideFiles(directory);
   const ports = await freePorts(3);
   for (const [at, { code }] of shown.entries()) writeFileSync(fileOf(at), withPorts(code, ports));
 });

@@ -1,5 +1,6 @@
 // The programs of docs/embedding.md. Tests run them from source, and with the installed packages.
-import { readFileSync } from "node:fs";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
 
 export interface GuideProgram {
   /** The title of the section that shows the program. */
@@ -9,7 +10,20 @@ export interface GuideProgram {
   readonly output: readonly string[];
 }
 
-export function guidePrograms(): readonly GuideProgram[] {
+/** Matches the first line of a block that shows a file for a program to load. */
+const FILE_NAME = /^\/\/ ([\w-]+\.ts)\n/;
+
+export const guidePrograms = (): readonly GuideProgram[] => blocks().filter(({ code }) => !FILE_NAME.test(code));
+
+/** Writes the files that the programs load into their directory. */
+export function writeGuideFiles(directory: string): void {
+  for (const { code } of blocks()) {
+    const [, name] = FILE_NAME.exec(code) ?? [];
+    if (name !== undefined) writeFileSync(join(directory, name), code);
+  }
+}
+
+function blocks(): readonly GuideProgram[] {
   const page = readFileSync(new URL("../../../../docs/embedding.md", import.meta.url), "utf8");
   return page.split(/^## /m).flatMap((section) =>
     [...section.matchAll(/^```ts\n([\s\S]*?)^```$/gm)].map(([, code = ""]) => ({
