@@ -139,7 +139,9 @@ function receiveError(error: unknown, guest: Guest): unknown {
   if (error instanceof Error) return error;
   if (error instanceof guest.Refusal) return new Refusal(String(error.message), String(error.code));
   if (!(error instanceof guest.Error)) return String(error);
-  return Object.assign(new Error(String(error.message)), { name: String(error.name), stack: String(error.stack) });
+  const copy = Object.assign(new Error(String(error.message)), { name: String(error.name) });
+  // The first read of a stack runs the program's `Error.prepareStackTrace`, which must not happen inside a command.
+  return Object.defineProperty(copy, "stack", { get: () => String(error.stack) });
 }
 
 /** Runs the top level, so that its errors show at the start of the program. Warns if it is too expensive for each command. */
