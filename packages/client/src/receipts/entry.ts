@@ -1,4 +1,4 @@
-// Reads an entry of the hash chain. docs/receipts.md specifies the bytes.
+// Reads an entry of the hash chain. docs/reference/specification.md specifies the bytes.
 import { decodeUtf8, Reader } from "@quorate/core";
 import type { JsonReply } from "../base/api.ts";
 import { toBase64 } from "../base/command.ts";

@@ -1,4 +1,4 @@
-// Receipts prove that a command and its reply are in the log. docs/receipts.md specifies the bytes.
+// Receipts prove that a command and its reply are in the log. docs/reference/specification.md specifies the bytes.
 //
 //   genesis ──► epoch certificates ──► committee ──► certificate of a head ──► hash chain ──► entry
 //

@@ -1,4 +1,4 @@
-// Commands that enter the hash chain. docs/receipts.md specifies the bytes of an entry.
+// Commands that enter the hash chain. docs/reference/specification.md specifies the bytes of an entry.
 
 import { principalOf, userNameOf } from "../../access/principals.ts";
 import { SHA256_BYTES_PER_STEP } from "../../accounts/budget.ts";
