@@ -8,6 +8,7 @@ export class LogDigest {
   high: number = 0x9e3779b9 | 0;
   low: number = 0x85ebca6b | 0;
 
+  /** Adds an integer, modulo 2^32. */
   add(word: number): void {
     const high = Math.imul(this.high ^ word, 0xcc9e2d51);
     const low = Math.imul((this.low + word) | 0, 0x1b873593);

@@ -432,9 +432,7 @@ class Digest:
 
     def add(self, *values):
         for w in values:
-            # The sign of low changes the result only if w is a fraction.
-            signed_low = self.low - WORD if self.low >= 2**31 else self.low
-            h, l = (self.high ^ int(w)) * 0xcc9e2d51 % WORD, int(signed_low + w) * 0x1b873593 % WORD
+            h, l = (self.high ^ w) * 0xcc9e2d51 % WORD, (self.low + w) * 0x1b873593 % WORD
             self.high, self.low = rotl(h, 13) ^ l, (rotl(l, 17) * 5 + h) % WORD
 
     def add_bytes(self, s):
@@ -447,7 +445,7 @@ class Digest:
         self.add(mix(a + mix(b + mix(c + mix(d)))), mix(d ^ mix(c ^ mix(b ^ mix(~a)))))
 
     def add_commit(self, index, time, anchor, blocks, covering, credits):
-        self.add(index, time, time / WORD, anchor.round, anchor.author)
+        self.add(index, time, time // WORD, anchor.round, anchor.author)
         for b in blocks:
             self.add(b.round, b.author, b.time, b.ahead)
             if b.commands:
