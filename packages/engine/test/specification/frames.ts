@@ -1,9 +1,10 @@
-// One frame of each kind, for three members.
-import { toHex } from "@quorate/core";
+// One frame of each kind, for three members, and frames at each bound of their fields.
+import { concatBytes, fromHex, Writer } from "@quorate/core";
 import * as frames from "../../src/epochs/frames.ts";
-import { encodePoint } from "../../src/epochs/history.ts";
+import { encodePoint, pointOf } from "../../src/epochs/history.ts";
 import * as kinds from "../../src/frame-kinds.ts";
 import * as messages from "../../src/messages.ts";
+import { type Case, casesOf, type Row } from "./cases.ts";
 
 const signature = new Uint8Array(64).fill(7);
 const bytes = Uint8Array.of(1, 2, 3);
@@ -15,7 +16,7 @@ const point = {
   ...{ covering: [ref], credits: [8, -128, 1], ownersChanged: true, firstOwner: 2, writers: [1, 2] },
 };
 const attested = {
-  claim: { first: 1, last: 200, bytes: 3, digest, point: bytes },
+  claim: { first: 1, last: 200, bytes: 3, digest, point: new Uint8Array(0) },
   signatures: new Map([[2, signature]]),
 };
 const place = { key: bytes, skip: 200 };
@@ -69,6 +70,7 @@ const MESSAGES: Samples<messages.Message> = {
 };
 
 const proposal = { skips: [{ place: 200, isRest: false }], isForced: false };
+const promise = { index: 300, skips: [], place: 200, seen: 2, isSure: true, hasCounterDecided: false, proposal };
 
 const FRAMES: Samples<frames.Frame> = {
   POSITION: { epoch: 200, isRunning: true },
@@ -115,19 +117,89 @@ const FRAMES: Samples<frames.Frame> = {
     applied: 299,
     reports: [
       {
-        promise: { index: 300, skips: [], place: 200, seen: 2, isSure: true, hasCounterDecided: false, proposal },
+        promise,
         isAsking: true,
         signature,
       },
+      { promise: { ...promise, proposal: undefined }, isAsking: false, signature: new Uint8Array(0) },
     ],
   },
   SKIP_DECISION: { decision: { epoch: 1, index: 300, ...proposal, signatures: attested.signatures } },
 };
 
-const encodeAll = <Item>(samples: object, encode: (item: Item) => Uint8Array) =>
-  Object.entries(samples).map(([name, fields]) => ({
-    name,
-    bytes: toHex(encode({ ...fields, kind: KINDS[name as keyof Kinds] })),
-  }));
+const SAMPLES = { ...MESSAGES, ...FRAMES };
 
-export const SAMPLE_FRAMES = [...encodeAll(MESSAGES, messages.encodeMessage), ...encodeAll(FRAMES, frames.encodeFrame)];
+/** Encodes the sample of a kind, with some other fields. */
+function sample(name: string, changes: object = {}): Uint8Array {
+  const frame = { ...SAMPLES[name as keyof typeof SAMPLES], ...changes, kind: KINDS[name as keyof Kinds] };
+  return name in MESSAGES ? messages.encodeMessage(frame as never) : frames.encodeFrame(frame as never);
+}
+
+/** Returns a frame with the highest value of a field, and a frame with the next value. */
+const bound = (what: string, most: number, encode: (value: number) => Uint8Array): Row<Uint8Array>[] => [
+  [`${what} ${most}`, encode(most)],
+  [`${what} ${most + 1}`, encode(most + 1), "field range"],
+];
+
+function confirmation(size: number): Uint8Array {
+  const writer = new Writer(16);
+  writer.byte(kinds.CONFIRM);
+  writer.varint(size);
+  return writer.finish();
+}
+
+function nameOf(frame: Uint8Array): string | undefined {
+  const decoded = kinds.isSupervisorFrame(frame) ? frames.decodeFrame(frame) : messages.decodeMessage(frame, 3);
+  return decoded && Object.entries(KINDS).find(([, kind]) => kind === decoded.kind)![0];
+}
+
+const place0 = { key: new Uint8Array(0), skip: 0 };
+
+/** Returns the fields of the position in a claim, in the order of the specification. */
+function positionOf(encoded: Uint8Array) {
+  const { epoch, point } = pointOf({ point: encoded })!;
+  const pair = ({ author, round }: typeof ref) => [round, author];
+  return [
+    ...[
+      epoch,
+      point.index,
+      pair(point),
+      point.time,
+      point.digestHigh >>> 0,
+      point.digestLow >>> 0,
+      point.covering.map(pair),
+    ],
+    ...[
+      point.credits.map((credit) => [credit > 0, Math.abs(credit)]),
+      point.ownersChanged,
+      point.firstOwner,
+      point.writers,
+    ],
+  ];
+}
+
+export const frameCases = (): Case[] => [
+  ...casesOf("position", undefined, positionOf, [["the position of a state", FRAMES.TARGET.claim.point]]),
+  ...casesOf("frame", undefined, nameOf, [
+    ...Object.keys(SAMPLES).map((name) => [name, sample(name)] as const),
+    ["a varint of 127", confirmation(127)],
+    ["a varint of 128", confirmation(128)],
+    ["a varint of 2^53 - 1", confirmation(2 ** 53 - 1)],
+    ["a varint of 2^53", fromHex("1c8080808080808010"), "varint range"],
+    ["a varint with a last byte of 0", fromHex("1c8100"), "shortest varint"],
+    ["a flag of 2", sample("POSITION").with(-1, 2), "flag range"],
+    ["a frame that lacks its last byte", sample("EPOCH_SIGNATURE").subarray(0, -1), "complete field"],
+    ["a byte after a frame", concatBytes([sample("CONFIRM"), Uint8Array.of(0)]), "no trailing bytes"],
+    ...bound("WANT with the parts", 8, (parts) => sample("WANT", { parts })),
+    ...bound("SYNC_DONE with the outcome", 2, (outcome) => sample("SYNC_DONE", { outcome })),
+    ...bound("FETCH with the length", 1024, (length) =>
+      sample("FETCH", { blocks: Array.from({ length }, () => ({ round: 0, author: 0 })) }),
+    ),
+    ...bound("ATTEST with the topic", 1, (topic) => sample("ATTEST").with(1, topic)),
+    ...bound("FORWARDED with the outcome", 4, (outcome) => sample("FORWARDED", { id: 1 }).with(2, outcome)),
+    ...bound("PAGE with the length", 64, (length) =>
+      sample("PAGE", { chunks: Array.from({ length }, () => ({ size: 0, hash: place0.key, end: place0 })) }),
+    ),
+    ...bound("CHUNK_REQUEST with the size", 2 ** 20, (size) => sample("CHUNK_REQUEST", { size })),
+  ]),
+];

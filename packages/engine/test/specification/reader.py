@@ -1,11 +1,15 @@
-# Checks a file of test vectors against the specification: python3 reader.py FILE
-# Follows the page section by section, and shares no code with the engine. Needs the package `cryptography`.
+# A second implementation of docs/reference/specification.md. It follows the page section by section, and shares no code with the
+# engine. It needs the package `cryptography`.
+#
+# Each rule that can refuse bytes is a call of `require` with the name that the vectors use. The code after such a call also works
+# if the rule is broken, so that `check.py` can switch a rule off, and show that a vector breaks no other one.
 import hashlib
 import json
 import struct
-import sys
 from collections import defaultdict, namedtuple
-from functools import lru_cache
+from functools import cache
+from itertools import pairwise
+from math import ceil
 from types import SimpleNamespace
 
 from cryptography.exceptions import InvalidSignature
@@ -13,12 +17,12 @@ from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PublicKey
 
 
 class Invalid(Exception):
-    pass
+    """The only argument is the name of the broken rule."""
 
 
-def require(condition, message):
-    if not condition:
-        raise Invalid(message)
+def require(rule, holds):
+    if not holds:
+        raise Invalid(rule)
 
 
 # Notation
@@ -30,69 +34,126 @@ class Reader:
         return len(self.data) - self.offset
 
     def finish(self):
-        require(not self.remaining(), "bytes follow the last field")
+        require("no trailing bytes", not self.remaining())
 
     def bytes(self, size):
-        start, self.offset = self.offset, self.offset + size
-        require(self.offset <= len(self.data), "the bytes end inside a field")
-        return self.data[start:self.offset]
+        require("complete field", size <= self.remaining())
+        field = self.data[self.offset:self.offset + size]
+        self.offset += len(field)
+        return field
 
-    def uint(self, bits):
-        return int.from_bytes(self.bytes(bits // 8), "little")
+    def uint(self, size):
+        return int.from_bytes(self.bytes(size), "little")
 
     def u8(self):
-        return self.bytes(1)[0]
+        return self.uint(1)
 
     def varint(self):
-        value, shift, byte = 0, 0, 128
-        while byte >= 128:
-            byte = self.u8()
-            value, shift = value | (byte & 127) << shift, shift + 7
-        require(value < 2**53 and (byte or shift == 7), "a varint is too large, or not in its shortest form")
+        groups = [self.u8()]
+        while groups[-1] >= 128:
+            groups.append(self.u8())
+        value = sum(group % 128 << 7 * at for at, group in enumerate(groups))
+        require("varint range", value < 2**53)
+        require("shortest varint", groups[-1] > 0 or len(groups) == 1)
+        return value
+
+    def up_to(self, most):
+        value = self.varint()
+        require("field range", value <= most)
         return value
 
     def flag(self):
         value = self.u8()
-        require(value <= 1, f"a flag is {value}")
-        return value
+        require("flag range", value <= 1)
+        return bool(value)
 
     def sized(self):
         return self.bytes(self.varint())
 
-    def list(self, read_item):
-        return [read_item() for _ in range(self.varint())]
+    def list(self, read_item, most=None):
+        return [read_item() for _ in range(self.up_to(most) if most else self.varint())]
 
-    def mask(self, m):
-        bits = int.from_bytes(self.bytes((m + 7) // 8), "little")
-        require(not bits >> m, "a mask has an unused bit set")
-        return {author for author in range(m) if bits >> author & 1}
+    def bits(self, size):
+        return {bit for bit, digit in enumerate(reversed(f"{self.uint(size):b}")) if digit == "1"}
+
+    def flags(self):
+        return {1 << bit for bit in self.bits(1)}
+
+    def mask(self, authors):
+        bits = self.bits(ceil(authors / 8))
+        require("unused bits", all(bit < authors for bit in bits))
+        return bits
+
+    def signature(self):
+        return self.bytes(64)
+
+    def hash(self):
+        return self.bytes(32)
+
+    def signatures(self):
+        return self.list(lambda: (self.varint(), self.signature()))
 
 
-def verify(key, signature, message):
+def varint(value):
+    return bytes([value]) if value < 128 else bytes([value % 128 + 128]) + varint(value >> 7)
+
+
+def sized(data):
+    return varint(len(data)) + data
+
+
+def sha256(data):
+    return hashlib.sha256(data).digest()
+
+
+def is_signed(key, signature, message):
     try:
         Ed25519PublicKey.from_public_bytes(key).verify(signature, message)
+        return True
     except (InvalidSignature, ValueError):
-        raise Invalid("a signature is invalid") from None
+        return False
+
+
+def ascends(values):
+    return all(a < b for a, b in pairwise(values))
 
 
 # Genesis
-def read_genesis(data, has_cryptography):
-    r = Reader(data)
-    G = hashlib.sha256(b"quorate genesis 1\0" + data).digest()
-    genesis = SimpleNamespace(G=G, has_cryptography=has_cryptography)
-    _cluster_id, version, genesis.level, _counts = r.bytes(16), r.varint(), r.varint(), r.bytes(8)
-    require(version == 8 and genesis.level == 1, f"unknown format version {version} or level {genesis.level}")
-    entries = r.list(lambda: (r.sized(), r.varint(), r.sized()))
-    members = [Member(number, stake, key, name) for number, (name, stake, key) in enumerate(entries)]
-    genesis.epoch = Epoch(0, Committee(members, c=r.varint(), f=r.varint(), K=r.varint()), index=0, time=0, state=None)
-    _threshold, _operators = r.varint(), r.list(lambda: r.bytes(32))
-    genesis.gc_depth, _weak_depth, genesis.payload_bytes_max = r.varint(), r.varint(), r.varint()
-    _checkpoint_commits, _value_bytes_max = r.varint(), r.varint()  # The optional parts matter only for G.
-    return genesis
+FORMAT_VERSION = 8
+LIMITS = "gcDepth weakDepth payloadBytesMax checkpointCommits valueBytesMax allocatedBytesPerCommand stepsPerSecond".split()
 
 
-def H(genesis, data):
-    return hashlib.sha256(genesis.G + data).digest()
+def json_text(value):
+    return sized(json.dumps(value, separators=(",", ":"), ensure_ascii=False).encode())
+
+
+class Genesis:
+    def __init__(self, file):
+        members = [
+            Member(number, member["stake"], bytes.fromhex(member["publicKey"]), member["name"].encode())
+            for number, member in enumerate(file["members"])
+        ]
+        c, f, K = file["fault"]["crash"], file["fault"]["byzantine"], file.get("window", 1)
+        operators = file.get("operators", {"threshold": 0, "keys": []})
+        optional = {
+            "initialState": bytes.fromhex, "restoredAt": varint, "restoredFrom": bytes.fromhex,
+            "services": json_text, "users": json_text,
+        }
+        self.cluster_id, self.limits = bytes.fromhex(file["clusterId"]), file["limits"]
+        self.G = sha256(b"".join([
+            b"quorate genesis 1\0", self.cluster_id, varint(file["formatVersion"]), varint(file["level"]),
+            bytes.fromhex(file["counts"]),
+            varint(len(members)), *(sized(member.name) + varint(member.stake) + sized(member.key) for member in members),
+            varint(c), varint(f), varint(K),
+            varint(operators["threshold"]), varint(len(operators["keys"])), *map(bytes.fromhex, operators["keys"]),
+            *(varint(self.limits[name]) for name in LIMITS),
+            *(encode(file[key]) for key, encode in optional.items() if key in file),
+        ]))
+        self.hex = self.G.hex().encode()
+        self.epoch = Epoch(0, Committee(members, c, f, K), index=0, time=0, state=None)
+
+    def H(self, data):
+        return sha256(self.G + data)
 
 
 # Committee
@@ -102,12 +163,15 @@ Epoch = namedtuple("Epoch", "number committee index time state")
 
 class Committee:
     def __init__(self, members, c, f, K):
-        self.members, self.m, self.c, self.f, self.byzantine = members, len(members), c, f, f > 0
-        self.authors = self.m if self.byzantine else 2 * self.m
+        self.members, self.m, self.c, self.f, self.K = members, len(members), c, f, K
         n = sum(member.stake for member in members)
-        require(1 <= self.m <= 100 and n >= 3 * f + 2 * c + 1, "the committee is invalid")
-        require(K == 1 or (2 <= K <= 32 and f == 0 and self.m <= 16), "the window is invalid")
-        self.K, self.stretch, self.has_riders = K, (K + 1) // 2, f == 0 and K == 1
+        require("number of members", self.m <= 100)  # The next rules exclude an empty committee.
+        require("stake of a member", all(member.stake >= 1 for member in members))
+        require("total stake", 3 * f + 2 * c + 1 <= n < 2**31)
+        require("window range", 1 <= K <= 32)
+        require("committee of a window", K == 1 or (f == 0 and self.m <= 16))
+        self.byzantine, self.stretch = f > 0, ceil(K / 2)
+        self.authors = self.m if self.byzantine else 2 * self.m
         self.quorum, self.skip, self.link = n - f - c, 2 * (f + c) + 1, n - 2 * (f + c)
 
     def stake(self, authors):
@@ -119,286 +183,332 @@ class Committee:
 
 # Blocks
 RECOVERED, TICK, BYZANTINE, CHECKPOINT, RESTARTED = 1, 2, 4, 8, 16
+STRIPPED = 65535
 
 
-def split_block(data, committee):
-    if not committee.byzantine:
-        return data, None
-    size = int.from_bytes(data[-2:], "little")
-    require(size not in (0, 65535), "the block is a proposal, or is stripped")
-    require(size + 2 <= len(data), "the certificate is larger than the block")
-    return data[:-2 - size], data[-2 - size:-2]
-
-
-def read_block(data, committee):
-    b = SimpleNamespace()
-    b.content, b.certificate = split_block(data, committee)
+def read_block(data, genesis, epoch):
+    """Returns a well-formed block."""
+    b, committee = SimpleNamespace(content=data, stripped=False), epoch.committee
+    if committee.byzantine:
+        size = int.from_bytes(data[-2:], "little")
+        b.stripped = size == STRIPPED
+        end = -2 if b.stripped else -2 - size
+        b.content, b.certificate = data[:end], data[end:-2]
     r = Reader(b.content)
-    require(r.u8() == 1, "the first byte is not 1")
-    b.flags, b.author, late_count, b.epoch = r.u8(), r.u8(), r.u8(), r.uint(32)
-    b.round, b.previous, b.time, b.count, b.ahead = r.uint(32), r.uint(32), r.uint(64), r.uint(32), r.uint(48)
+    require("kind of a block", r.u8() == 1)
+    b.flags, b.author, weak_count, b.epoch = r.flags(), r.u8(), r.u8(), r.uint(4)
+    b.round, b.previous, b.time, b.count, b.ahead = r.uint(4), r.uint(4), r.uint(8), r.uint(4), r.uint(6)
     b.strong, b.same = r.mask(committee.authors), r.mask(committee.authors)
-    b.late = [(r.u8(), r.uint(32)) for _ in range(late_count)]
-    _previous_digest = r.bytes(32) if committee.byzantine else None
+    b.weak = [(r.u8(), r.uint(4)) for _ in range(weak_count)]
+    b.previous_digest = r.hash() if committee.byzantine else None
     b.payload = r.bytes(r.remaining())
     b.commands = read_payload(b.payload)
-    b.ref, b.empty = (b.round, b.author), not b.commands and not b.flags & TICK
-    b.member, rider = b.author % committee.m, committee.m + b.author
-    own = ([(b.previous, b.member)] if b.previous else []) + ([(b.round, rider)] if rider in b.same else [])
-    b.parents = set([(b.round - 1, a) for a in b.strong if b.round > 1] + [(round, a) for a, round in b.late] + own)
+    b.ref, b.member, b.empty = (b.round, b.author), b.author % committee.m, not b.commands and TICK not in b.flags
+    b.follows = b.previous > 0 and b.previous == b.round - 1
+    b.parents = {(round, author) for author, round in b.weak}
+    if b.round > 1:
+        b.parents |= {(b.round - 1, author) for author in b.strong}
+    if b.previous > 0:
+        b.parents.add((b.previous, b.member))
+    if committee.m + b.author in b.same:
+        b.parents.add((b.round, committee.m + b.author))
+    check_well_formed(b, genesis, epoch)
     return b
 
 
 def read_payload(payload):
     r, commands = Reader(payload), []
     while r.remaining():
-        commands.append(r.bytes(r.uint(32)))
+        commands.append(r.bytes(r.uint(4)))
     return commands
 
 
-def check_well_formed(b, genesis, epoch, committee):
-    require(b.epoch == epoch.number, f"the block has the epoch {b.epoch}")
-    require(not b.flags & ~(RECOVERED | TICK | BYZANTINE | CHECKPOINT | RESTARTED), "the block has an unknown flag")
-    require(bool(b.flags & BYZANTINE) == committee.byzantine, "flag 4 differs from the mode")
-    require(not (committee.byzantine and b.flags & RESTARTED), "flag 16 is only for crash mode")
-    require(b.author < committee.authors, "the author does not exist")
-    require(b.previous < b.round < 2**31 and b.time <= 2**47, "previous, round or time is out of range")
-    require(b.author in b.same, "same lacks the author")
-    require((b.member in b.strong) == (0 < b.previous == b.round - 1), "strong contradicts previous")
-    require(all(a < committee.authors and 1 <= round <= b.round - 2 for a, round in b.late), "a late parent is out of range")
-    require(all(round == b.previous for a, round in b.late if a == b.member), "a late parent contradicts previous")
-    others = [a for a, _ in b.late if a != b.member]
-    require(ascends(others) and b.strong.isdisjoint(others), "the late parents do not ascend, or are in strong")
-    require(len(b.payload) <= genesis.payload_bytes_max, "the payload is too large")
-    require(len(b.commands) == b.count, "the payload has another number of commands")
-    require(b.author == b.member or (b.count and not b.flags and 0 < b.previous == b.round - 1), "the rider is invalid")
+def check_well_formed(b, genesis, epoch):
+    committee = epoch.committee
+    require("epoch of a block", b.epoch == epoch.number)
+    require("known flags", b.flags.issubset({RECOVERED, TICK, BYZANTINE, CHECKPOINT, RESTARTED}))
+    require("flag of the mode", (BYZANTINE in b.flags) == committee.byzantine)
+    require("no restart in Byzantine mode", not (committee.byzantine and RESTARTED in b.flags))
+    require("round range", b.previous < b.round < 2**31)
+    require("time range", b.time <= 2**47)
+    require("vote for itself", b.author in b.same)  # A mask has only the authors that exist.
+    require("own strong parent", (b.member in b.strong) == b.follows)
+    require("weak parent range", all(a < committee.authors and 1 <= round <= b.round - 2 for a, round in b.weak))
+    require("own weak parent", all(round == b.previous for a, round in b.weak if a == b.member))
+    others = [a for a, _ in b.weak if a != b.member]
+    require("order of weak parents", ascends(others))
+    require("weak or strong", b.strong.isdisjoint(others))
+    require("payload size", len(b.payload) <= genesis.limits["payloadBytesMax"])
+    require("number of commands", len(b.commands) == b.count)
+    require("form of a rider", b.author == b.member or (b.commands and not b.flags and b.follows))
 
 
-def ascends(values):
-    return all(a < b for a, b in zip(values, values[1:]))
+class Histories(dict):
+    def __missing__(self, ref):
+        """A replica may lack an old parent. A commit that needs such a parent then fails with a KeyError."""
+        return {ref}
 
 
 class Graph:
     def __init__(self, genesis, epoch):
         self.genesis, self.epoch, self.committee = genesis, epoch, epoch.committee
-        self.missing = set()
-        self.blocks, self.rounds, self.highest_round = {}, defaultdict(list), 0
+        self.blocks, self.rounds, self.histories = {}, {}, Histories()
+        self.votes, self.previous = defaultdict(set), defaultdict(int)
 
     def validate(self, data):
-        b = read_block(data, self.committee)
-        check_well_formed(b, self.genesis, self.epoch, self.committee)
-        K = self.committee.K
-        recent = [a for round, a in b.parents if round >= b.round - K]
-        require(b.round == 1 or self.committee.stake(b.strong) > 0, "strong has no member")
-        require(b.round <= K or self.committee.is_quorum(recent), "the parents in the window hold no quorum")
-        require(K == 1 or b.same == {b.member}, "a block of a window is a rider, or votes within its round")
-        if 0 < b.previous == b.round - 1 and (b.previous, b.member) in self.blocks:
-            require(self.blocks[b.previous, b.member].same <= b.strong, "strong lacks an author of the previous same")
-        if self.committee.byzantine:
-            check_certificate(b, self.genesis, self.committee)
-        require(b.ref not in self.blocks, "the author already has a block in this round")
+        b, committee = read_block(data, self.genesis, self.epoch), self.committee
+        recent = [a for round, a in b.parents if round >= b.round - committee.K]
+        require("one block in a round", b.ref not in self.blocks)
+        require("parents first", all(parent in self.blocks for parent in b.parents))
+        require("a strong parent", b.round == 1 or committee.stake(b.strong) > 0)
+        require("quorum of parents", b.round <= committee.K or committee.is_quorum(recent))
+        require("no rider or vote in a window", committee.K == 1 or b.same == {b.member})
+        require("repeated votes", not b.follows or self.votes[b.previous, b.member].issubset(b.strong))
+        if committee.byzantine:
+            check_certificate(b, self.genesis, committee)
         return b
 
     def add(self, data):
         b = self.validate(data)
-        self.missing |= b.parents - self.blocks.keys()  # Each commit checks that it does not need these parents.
-        b.history = {b.ref}.union(b.parents, *(self.blocks[parent].history for parent in b.parents - self.missing))
-        self.blocks[b.ref], self.highest_round = b, max(self.highest_round, b.round)
-        self.rounds[b.round].append(b)
+        self.histories[b.ref] = {b.ref}.union(*(self.histories[parent] for parent in b.parents))
+        self.blocks[b.ref], self.votes[b.ref], self.previous[b.ref] = b, b.same, b.previous
+        self.rounds.setdefault(b.round, []).append(b)
+
+    def at(self, round):
+        return self.rounds.get(round, [])
+
+    def rounds_from(self, first):
+        return [round for round in self.rounds if round >= first]  # They ascend, because parents come first.
 
 
 # Commands
-def read_words(command):
-    r = Reader(command)
-    flags, _latest_time = r.u8() - 16, r.varint()
-    require(0 <= flags < 8 or flags in (129, 131, 133, 135), "a command has an unknown flag")
-    if flags & 1:
-        _session, _sequence, _acknowledged = r.sized(), r.varint(), r.varint()
-    if flags & 128:
-        _generation, _preceding = r.varint(), r.varint()
-    _user, _signature = flags & 2 and r.sized(), flags & 4 and r.bytes(64)
-    words = r.list(r.sized)
+SESSION, USER, SIGNED, STAMP, VERSION, ORDER = 1, 2, 4, 8, 16, 128
+
+
+def read_name(r):
+    name = r.sized()
+    require("name size", len(name) <= 128)
+    require("name in UTF-8", name.decode(errors="replace").encode() == name)
+    return name
+
+
+def read_command(data, genesis):
+    r, command = Reader(data), {}
+    flags = r.flags()
+    require("flags of a command", flags - {SESSION, USER, SIGNED, STAMP, ORDER} == {VERSION})
+    require("order needs a session", SESSION in flags or ORDER not in flags)
+    command["latestTime"] = r.varint()
+    if STAMP in flags:
+        command["stamp"] = r.varint()
+    start = r.offset
+    if SESSION in flags:
+        command["session"] = [read_name(r), r.varint(), r.varint()]
+        if ORDER in flags:
+            command["order"] = [r.varint(), r.varint()]
+    if USER in flags:
+        command["user"] = read_name(r)
+        require("user is not empty", command["user"])
+    signed = bytes([sum(flags - {SIGNED, STAMP})]) + varint(command["latestTime"]) + data[start:r.offset]
+    if SIGNED in flags:
+        command["signature"] = r.signature()
+        command["signedText"] = b"quorate command 1 " + genesis.hex + b" " + signed + data[r.offset:]
+    command["words"] = r.list(r.sized, 524288)
+    require("a word", command["words"])
     r.finish()
-    return words
-
-
-def words_or_none(command):
-    try:
-        return [word.hex() for word in read_words(command)]
-    except Invalid:
-        return None
+    return command
 
 
 # Certificates of blocks
+def digests_max(m):
+    return max(4, min(m, (65534 - 66 * m) // (33 * m)))
+
+
 def read_place(r, known):
     place = r.varint()
     if place == 0:
-        known.append(r.bytes(32))
+        known.append(r.hash())
         return known[-1]
-    require(place <= len(known), f"the place {place} has no digest")
-    return known[place - 1]
-
-
-def read_certificate(data, m):
-    k_max = max(4, min(m, (65534 - 66 * m) // (33 * m)))
-    r, entries, known = Reader(data), [], []
-    while r.remaining():
-        author, k = r.u8(), r.u8()
-        require(1 <= k <= k_max, f"an entry has {k} digests")
-        digests = [read_place(r, known) for _ in range(k)]
-        entries.append((author, digests, r.bytes(64)))
-    return entries
+    require("place of a digest", place <= len(known))
+    return b"".join(known[place - 1:place])
 
 
 def check_certificate(b, genesis, committee):
-    entries = read_certificate(b.certificate, committee.m)
-    signers, digest = [author for author, _, _ in entries], H(genesis, b.content)
-    require(ascends(signers + [committee.m]), "the signers do not ascend, or do not exist")
-    require(committee.is_quorum(signers), "the signers of the block hold no quorum")
-    for author, digests, signature in entries if genesis.has_cryptography else []:
-        require(digest in digests, "a list lacks the digest of the block")
-        verify(committee.members[author].key, signature, H(genesis, b"".join(digests)))
+    r, known, signers = Reader(b.certificate), [], []
+    while r.remaining():
+        author, k = r.u8(), r.u8()
+        require("number of digests", k <= digests_max(committee.m))
+        digests, signature = [read_place(r, known) for _ in range(k)], r.signature()
+        require("signed digest", genesis.H(b.content) in digests)  # So k is at least 1.
+        keys = [member.key for a, member in enumerate(committee.members) if a == author]
+        require("signer is a member", keys)
+        require("signature", all(is_signed(key, signature, genesis.H(b"".join(digests))) for key in keys))
+        signers.append(author)
+    require("order of signers", ascends(signers))
+    require("quorum of signers", committee.is_quorum(signers))
+
+
+# Stripped blocks
+def check_chain(chain, genesis, epoch):
+    """Checks that the last block has a certificate, and proves the stripped blocks before it."""
+    blocks = [read_block(data, genesis, epoch) for data in chain]
+    check_certificate(blocks[-1], genesis, epoch.committee)
+    for b, later in pairwise(blocks):
+        require("author of the proof", later.author == b.author)
+        require("round of the proof", later.previous == b.round)
+        require("digest of the proof", later.previous_digest == genesis.H(b.content))
+        require("span of the proof", later.round // 32 == b.round // 32)
+        require("stripped payload size", len(b.payload) <= 16 * 1024)
 
 
 # The commit rule: slots
 def find_owners(credits, committee):
-    owners = [a for a in range(committee.m) if credits[a] > 0]
-    others = sorted((a for a in range(committee.m) if credits[a] <= 0), key=lambda a: (-credits[a], a))
-    while committee.stake(owners) < committee.f + committee.c + 1:
-        owners.append(others.pop(0))
+    owners = []
+    for a in sorted(range(committee.m), key=lambda a: (-credits[a], a)):
+        if credits[a] > 0 or committee.stake(owners) < committee.f + committee.c + 1:
+            owners.append(a)
     return sorted(owners)
 
 
-def slots(graph, owners, first_round):
-    rounds, k = range(first_round, graph.highest_round + 1), len(owners)
-    return ((round, owners[(round // (2 * graph.committee.K) + rank) % k]) for round in rounds for rank in range(k))
+def ranked(owners, round, committee):
+    first = round // (2 * committee.K) % len(owners)
+    return owners[first:] + owners[:first]
+
+
+def with_riders(owners, committee):
+    has_riders = not committee.byzantine and committee.K == 1
+    return [a for owner in owners for a in ([committee.m + owner, owner] if has_riders else [owner])]
 
 
 # Decisions
 COMMIT, SKIP, UNDECIDED = "commit", "skip", "undecided"
 
 
-def references(graph, slot, history):
-    round, a = slot
-    return [b.author for b in graph.rounds[round + 1] if a in b.strong and b.ref in history]
-
-
-def leads_to(graph, ref, slot):
-    while ref[0] > slot[0] and ref in graph.blocks:
-        ref = (graph.blocks[ref].previous, ref[1])
-    return ref == slot
-
-
 def later_blocks(graph, round, count):
-    return [b for r in range(round + 1, round + count + 1) for b in graph.rounds[r]]
+    return [b for later in range(round + 1, round + count + 1) for b in graph.at(later)]
 
 
-@lru_cache(maxsize=1024)  # Rules 1 to 3 do not depend on the owners.
+def is_vote(graph, b, slot):
+    slot_round, a = slot
+    for round in [round for round, author in b.parents if author == a and round < b.round]:
+        while round > slot_round:
+            round = graph.previous[round, a]
+        if round == slot_round:
+            return True
+    return False
+
+
+def is_left_out(graph, slot):
+    round, a = slot
+    owner = a % graph.committee.m
+    first = next((graph.blocks[r, owner] for r in graph.rounds_from(round) if (r, owner) in graph.blocks), None)
+    if first is None or (a != owner and RESTARTED in first.flags):
+        return False
+    if first.round == round:
+        return a not in first.same
+    return first.previous < round and RECOVERED not in first.flags
+
+
 def direct_decision(graph, slot):
     (round, a), committee = slot, graph.committee
-    votes = [b.author for b in later_blocks(graph, round, committee.K) if any(leads_to(graph, p, slot) for p in b.parents)]
-    votes += [b.author for b in graph.rounds[round] if a in b.same]
+    votes = [b.author for b in later_blocks(graph, round, committee.K) if is_vote(graph, b, slot)]
+    votes += [b.author for b in graph.at(round) if a in b.same]
     if slot in graph.blocks and committee.is_quorum(votes):
         return COMMIT
-    if committee.K == 1 and committee.stake(b.author for b in graph.rounds[round + 1] if a not in b.strong) >= committee.skip:
+    blames = [b.author for b in graph.at(round + 1) if a not in b.strong]
+    if committee.K == 1 and committee.stake(blames) >= committee.skip:
         return SKIP
-    owner = a % committee.m
-    first = next((b for r in range(round, graph.highest_round + 1) for b in graph.rounds[r] if b.author == owner), None)
-    if a != owner and first and first.flags & RESTARTED:
-        return UNDECIDED
-    if a != owner and first and first.round == round and a not in first.same:
-        return SKIP
-    return SKIP if first and first.previous < round < first.round and not first.flags & RECOVERED else UNDECIDED
+    return SKIP if is_left_out(graph, slot) else UNDECIDED
 
 
 def indirect_decision(graph, slot, owners, decisions):
-    own = (slot[0] + 2 * graph.committee.K, slot[1] % graph.committee.m)
-    later = next((s for s in slots(graph, owners, own[0]) if s != own and decisions[s] != SKIP), None)
-    if later is None or decisions[later] == UNDECIDED:
+    (round, a), committee = slot, graph.committee
+    own = (round + 2 * committee.K, a % committee.m)
+    candidates = ((r, owner) for r in graph.rounds_from(own[0]) for owner in ranked(owners, r, committee))
+    later = next((each for each in candidates if each != own and decisions[each] != SKIP), None)
+    if decisions.get(later) != COMMIT:
         return UNDECIDED
-    if graph.committee.K > 1:
-        return COMMIT if slot in graph.blocks[later].history else SKIP
-    linked = references(graph, slot, graph.blocks[later].history)
-    return COMMIT if graph.committee.stake(linked) >= graph.committee.link else SKIP
-
-
-def decide(graph, owners, first_round):
-    ordered, decisions = list(slots(graph, owners, first_round)), {}
-    if graph.committee.has_riders:
-        ordered = [(round, a) for round, owner in ordered for a in (graph.committee.m + owner, owner)]
-    for slot in reversed(ordered):  # Rule 4 needs the decisions of later slots.
-        decision = direct_decision(graph, slot)
-        decisions[slot] = indirect_decision(graph, slot, owners, decisions) if decision == UNDECIDED else decision
-    return [(slot, decisions[slot]) for slot in ordered]
+    if committee.K > 1:
+        return COMMIT if slot in graph.histories[later] else SKIP
+    links = [b.author for b in graph.at(round + 1) if a in b.strong and b.ref in graph.histories[later]]
+    return COMMIT if committee.stake(links) >= committee.link else SKIP
 
 
 # Commits
+Commit = namedtuple("Commit", "index time anchor blocks credits digest")
+SLOT_DROP, SLOT_REGAIN = 8, 128
+
+
 class Log:
-    def __init__(self, graph, slot_drop, slot_regain):
+    def __init__(self, graph, slot_drop=SLOT_DROP, slot_regain=SLOT_REGAIN):
         stretch = graph.committee.stretch
-        self.graph, self.committee, self.gc_depth = graph, graph.committee, stretch * graph.genesis.gc_depth
+        self.graph, self.committee, self.gc_depth = graph, graph.committee, stretch * graph.genesis.limits["gcDepth"]
         self.slot_drop, self.slot_regain = stretch * slot_drop, stretch * slot_regain
         self.index, self.time, self.digest = graph.epoch.index, graph.epoch.time, Digest(graph.epoch.state)
-        self.credits, self.covering, self.committed, self.anchor_round = [self.slot_drop] * self.committee.m, [], set(), 0
-        self.writers = []
+        self.credits, self.covering, self.committed, self.writers = [self.slot_drop] * self.committee.m, [], set(), []
+        self.anchor_round = 0
+        self.direct = cache(lambda slot: direct_decision(graph, slot))  # Rules 1 to 3 do not depend on the owners.
+
+    def decide(self, owners, first_round):
+        decisions = {}
+        for round in reversed(self.graph.rounds_from(first_round)):  # Rule 4 needs the decisions of later slots.
+            for slot in ((round, a) for a in with_riders(owners, self.committee)):
+                direct = self.direct(slot)
+                decisions[slot] = indirect_decision(self.graph, slot, owners, decisions) if direct == UNDECIDED else direct
+        return decisions
 
     def commits(self):
-        owners = find_owners(self.credits, self.committee)
-        pending = decide(self.graph, owners, first_round=1)
-        round = 0
-        while pending and self.anchor_round <= 2**30:
-            if pending[0][0][0] != round:
-                round = pending[0][0][0]
-                size = len(owners) * (2 if self.committee.has_riders else 1)
-                pending[:size] = self.writer_first(pending[:size])
-            slot, decision = pending.pop(0)
-            if decision == UNDECIDED and (slot not in self.graph.blocks or self.new_blocks(self.graph.blocks[slot])):
-                return
-            if decision == COMMIT and self.new_blocks(self.graph.blocks[slot]):
-                yield self.commit(self.graph.blocks[slot])
-            if find_owners(self.credits, self.committee) != owners:
+        owners = None
+        for round in self.graph.rounds:
+            if owners != find_owners(self.credits, self.committee):
                 owners = find_owners(self.credits, self.committee)
-                pending = decide(self.graph, owners, self.anchor_round + 1)
+                decisions = self.decide(owners, round)
+            for slot in ((round, a) for a in with_riders(self.writer_first(owners, round), self.committee)):
+                anchor = self.graph.blocks.get(slot)
+                if decisions[slot] == UNDECIDED and (anchor is None or self.new_blocks(anchor)):
+                    return
+                if decisions[slot] == COMMIT and self.new_blocks(anchor):
+                    yield self.commit(anchor)
+                    if round > 2**30:
+                        return
+                    if owners != find_owners(self.credits, self.committee):
+                        break
 
-    def writer_first(self, row):
-        for rank, ((_, author), _) in enumerate(row):
-            if self.committee.f == 0 and self.writers[-2:] == [author % self.committee.m] * 2:
+    def writer_first(self, owners, round):
+        row = ranked(owners, round, self.committee)
+        for rank, owner in enumerate(row):
+            if not self.committee.byzantine and self.writers[-2:] == [owner, owner]:
                 return row[rank:] + row[:rank]
         return row
 
     def new_blocks(self, anchor):
-        refs = {ref for ref in anchor.history - self.committed if ref[0] > anchor.round - self.gc_depth}
-        require(refs.isdisjoint(self.graph.missing), "a parent above the horizon is missing")
-        return [self.graph.blocks[ref] for ref in refs if not self.graph.blocks[ref].empty]
+        refs = self.graph.histories[anchor.ref] - self.committed
+        blocks = [self.graph.blocks[round, a] for round, a in refs if round > anchor.round - self.gc_depth]
+        return [b for b in blocks if not b.empty]
 
     def commit(self, anchor):
-        horizon = anchor.round - self.gc_depth
+        history, horizon = self.graph.histories[anchor.ref], anchor.round - self.gc_depth
         blocks = sorted(self.new_blocks(anchor), key=lambda b: (b.round, (b.author + anchor.round) % self.committee.m, -b.author))
         self.index, self.time = self.index + 1, max(self.time, anchor.time)
-        self.covering = [ref for ref in self.covering if ref not in anchor.history and ref[0] > horizon] + [anchor.ref]
+        self.covering = [b for b in self.covering if b.ref not in history and b.round > horizon] + [anchor]
         lag = 2 * self.committee.K + 1
         for round in range(max(0, self.anchor_round - lag, horizon) + 1, anchor.round - lag + 1):
-            punctual = self.in_time(round, anchor)
+            punctual = self.in_time(round, history)
             self.credits = [self.new_credit(x, a in punctual) for a, x in enumerate(self.credits)]
         self.committed.update(b.ref for b in blocks)
         self.writers += [b.member for b in blocks if b.commands]
         self.anchor_round = anchor.round
         self.digest.add_commit(self.index, self.time, anchor, blocks, self.covering, self.credits)
-        return {
-            "index": self.index, "time": self.time, "anchor": list(anchor.ref),
-            "blocks": [list(b.ref) for b in blocks], "credits": self.credits, "digest": self.digest.text,
-            "commands": [words_or_none(command) for b in blocks for command in b.commands],
-        }
+        return Commit(self.index, self.time, anchor, blocks, self.credits, self.digest.text())
 
-    def known_after(self, age, round, anchor):
-        later = [b for b in later_blocks(self.graph, round, age) if b.ref in anchor.history]
+    def known_after(self, age, round, history):
+        later = [b for b in later_blocks(self.graph, round, age) if b.ref in history]
         voters = lambda a: [b.author for b in later if any(r >= round and author == a for r, author in b.parents)]
-        return [a for a in range(self.committee.m) if (round, a) in anchor.history and self.committee.is_quorum(voters(a))]
+        return [a for a in range(self.committee.m) if (round, a) in history and self.committee.is_quorum(voters(a))]
 
-    def in_time(self, round, anchor):
+    def in_time(self, round, history):
         K = self.committee.K
-        usual = next((age for age in range(1, K) if self.committee.is_quorum(self.known_after(age, round, anchor))), K)
-        return self.known_after(min(K, usual + (K + 3) // 4), round, anchor)
+        usual = next((age for age in range(1, K) if self.committee.is_quorum(self.known_after(age, round, history))), K)
+        return self.known_after(min(K, usual + ceil(K / 4)), round, history)
 
     def new_credit(self, x, in_time):
         if in_time:
@@ -419,7 +529,8 @@ def step(x, w):
 
 
 def mix(x):
-    x = (x % WORD ^ x % WORD >> 16) * 0x7feb352d % WORD
+    x %= WORD
+    x = (x ^ x >> 16) * 0x7feb352d % WORD
     x = (x ^ x >> 15) * 0x846ca68b % WORD
     return x ^ x >> 16
 
@@ -450,140 +561,210 @@ class Digest:
             self.add(b.round, b.author, b.time, b.ahead)
             if b.commands:
                 self.add_bytes(b.payload)
-        self.add(*(round * 128 + author for round, author in covering), *credits)
-        self.text = f"{self.high:08x}{self.low:08x}"
+        self.add(*(b.round * 128 + b.author for b in covering), *credits)
+
+    def text(self):
+        return f"{self.high:08x}{self.low:08x}"
 
 
 # Epochs
-def read_end(data):
-    r = Reader(data)
+def signed_stake(signatures, text, committee):
+    """Returns the stake of the signers that are members. Each of their signatures must be valid."""
+    signed = [(member, signature) for member in committee.members for number, signature in signatures if number == member.number]
+    require("signature", all(is_signed(member.key, signature, text) for member, signature in signed))
+    return sum(member.stake for member in {member for member, _ in signed})
+
+
+def check_quorum(signatures, text, committee):
+    numbers = [number for number, _ in signatures]
+    require("signer is a member", {member.number for member in committee.members}.issuperset(numbers))
+    require("signer appears once", len(set(numbers)) == len(numbers))
+    require("quorum of signers", signed_stake(signatures, text, committee) >= committee.quorum)
+
+
+def next_epoch(certificate, genesis, epoch):
+    r = Reader(certificate)
     number, index, c, f, K = r.varint(), r.varint(), r.varint(), r.varint(), r.varint()
     members = r.list(lambda: Member(r.varint(), r.varint(), r.sized(), r.sized(), r.sized(), r.sized()))
-    _spares = r.list(r.varint)
-    epoch = Epoch(number, Committee(members, c, f, K), index, time=r.varint(), state=r.sized())
-    header, signatures = data[:r.offset], r.list(lambda: (r.varint(), r.bytes(64)))
+    _spares, time, state = r.list(r.varint), r.varint(), r.sized()
+    header, signatures = certificate[:r.offset], r.signatures()
     r.finish()
-    return epoch, header, signatures
+    require("next epoch", number == epoch.number + 1)
+    check_quorum(signatures, b"quorate end 1\0" + genesis.hex + b"\0" + header, epoch.committee)
+    return Epoch(number, Committee(members, c, f, K), index, time, state)
 
 
-def verify_epoch_certificate(data, genesis, epoch):
-    next_epoch, header, signatures = read_end(data)
-    require(next_epoch.number == epoch.number + 1, f"the epoch certificate names the epoch {next_epoch.number}")
-    authors = {member.number: author for author, member in enumerate(epoch.committee.members)}
-    numbers = [number for number, _ in signatures]
-    require(len(authors.keys() & numbers) == len(numbers), "a signer of the epoch certificate is no member, or appears twice")
-    require(epoch.committee.is_quorum(map(authors.get, numbers)), "the signers of the epoch certificate hold no quorum")
-    message = b"quorate end 1\0" + genesis.G.hex().encode() + b"\0" + header
-    for number, signature in signatures if genesis.has_cryptography else []:
-        verify(epoch.committee.members[authors[number]].key, signature, message)
-    return next_epoch
+def read_epochs(certificates, genesis):
+    epochs = [genesis.epoch]
+    for certificate in certificates:
+        epochs.append(next_epoch(certificate, genesis, epochs[-1]))
+    return epochs
+
+
+# Receipts
+def read_reply(r):
+    text, nothing = lambda: [r.sized()], lambda: []
+    items, pairs = lambda: [r.list(lambda: read_reply(r))], lambda: [r.list(lambda: [read_reply(r), read_reply(r)])]
+    kinds = {
+        0: text, 1: lambda: [r.u8(), r.sized(), *items()], 2: text, 3: text, 4: nothing, 5: nothing, 6: items, 7: items,
+        8: pairs, 9: pairs, 10: text, 11: lambda: [r.flag()], 12: lambda: [r.bytes(3), r.sized()], 13: pairs, 14: text,
+        15: lambda: [read_reply(r), read_reply(r)],
+    }
+    kind = r.u8()
+    return [kind, *kinds[kind]()]
+
+
+def read_entry(data):
+    r = Reader(data)
+    return {
+        "number": r.varint(), "user": r.sized(), "index": r.varint(), "time": r.varint(), "database": r.varint(),
+        "tag": r.sized(), "words": r.list(r.sized), "reply": read_reply(r),
+    }
+
+
+def read_receipt(data, genesis):
+    """Returns the entry of a valid receipt. This verifier has only the genesis, so it needs all epoch certificates."""
+    r = Reader(data)
+    require("version of a receipt", r.u8() == 1)
+    entry, head, leaves = r.sized(), r.hash(), r.list(r.hash, 255)
+    number, signatures, certificates = r.varint(), r.signatures(), r.list(r.sized)
+    r.finish()
+    epoch, fields = read_epochs(certificates, genesis)[-1], read_entry(entry)
+    require("epoch of a receipt", epoch.number == number)
+    for leaf in [sha256(b"\0" + entry), *leaves]:
+        head = sha256(b"\1" + head + leaf)
+    statement = varint(number) + varint(fields["number"] + len(leaves)) + head
+    check_quorum(signatures, b"quorate head 1\0" + genesis.hex + b"\0" + statement, epoch.committee)
+    return fields
+
+
+# Links
+def read_first_frame(data, genesis):
+    r = Reader(data)
+    require("size of the first frame", len(data) <= 512)
+    require("start of a hello", r.bytes(12) == b"quorate peer" and r.varint() == 1)
+    reason = r.u8()
+    if 1 <= reason <= 253:
+        return {"refusal": reason}
+    require("no inquiry", reason == 0)
+    require("format version", r.varint() == FORMAT_VERSION)
+    require("cluster id", r.bytes(16) == genesis.cluster_id)
+    require("hash of the genesis", r.hash() == genesis.G)
+    return {"bulk": r.flag(), "start": r.varint(), "attempt": r.varint(), "lanes": r.u8()}
+
+
+def read_copy(data):
+    r, frames = Reader(data), []
+    require("size of a copy", len(data) <= 1300)
+    time = r.varint()
+    while r.remaining():
+        number, frame = r.varint(), r.sized()
+        require("copied frame is not empty", frame)
+        frames.append([number, frame])
+    return {"time": time, "frames": frames}
 
 
 # Messages
-# The frames of the vectors are for three members. Kinds count from 2 and from 16, and n is a varint.
-FRAMES = dict(enumerate([
-    "HEADS rounds trips n n n n n n n flag n n n flag flag n n sized", "WANT rounds n n", "SYNC_DONE u8 n", "FETCH list(ref)", "FRONTIER_REQUEST n",
-    "FRONTIER n n", "RECOVERY_REQUEST n", "RECOVERY n rounds", "SIGNATURE sized sized", "REFUSAL n", "DETOUR n n n",
-], start=2)) | dict(enumerate([
-    "POSITION n flag", "EPOCH_CERTIFICATE sized", "EPOCH_SIGNATURE n signature", "FOLLOW n n n n flag",
-    "OFFER n list(signed_claim) signed_claim flag flag n", "NO_OFFER n flag n", "PIECE n n flag sized", "ATTEST n n n",
-    "ATTESTATION n n n signature", "READY sized n n signature", "FORWARD n n sized", "FORWARDED n n n n n sized",
-    "CONFIRM n", "TARGET_REQUEST n n n flag", "TARGET n n n n sized position flag sized", "NO_TARGET n",
-    "PAGE_REQUEST n place n", "PAGE n list(chunk) flag", "CHUNK_REQUEST n place n", "CHUNKS n sized", "RELEASE n flag",
-    "PROGRESS n place n n n n n list(ref)", "CHOICE n n",
-    "SKIP_STATUS n n list(report)", "SKIP_DECISION n n proposal list(signer)",
-], start=16))
-TYPES = {
-    "n": "varint", "rounds": "n n n", "trips": "n n n", "ref": "n n", "credit": "flag n", "signer": "n signature",
-    "point": "n ref n n n list(ref) credit credit credit flag n list(n)", "signed_claim": "n n n sized sized list(signer)",
-    "place": "sized n", "chunk": "n sized place",
-    "skip": "n flag", "proposal": "list(skip) flag", "promise": "n n n list(skip) flag flag flag proposal",
-    "report": "promise flag signature",
+Claim = namedtuple("Claim", "first last size digest position encoded")
+MIB = 1024 * 1024
+FRAMES = {
+    2: "HEADS rounds trips n n n n n n n flag n n n flag flag n n sized", 3: "WANT rounds n parts",
+    4: "SYNC_DONE sync_outcome n", 5: "FETCH refs", 6: "FRONTIER_REQUEST n", 7: "FRONTIER n n", 8: "RECOVERY_REQUEST n",
+    9: "RECOVERY n rounds", 10: "SIGNATURE sized sized", 11: "REFUSAL n", 12: "DETOUR n n n",
+    16: "POSITION n flag", 17: "EPOCH_CERTIFICATE sized", 18: "EPOCH_SIGNATURE n signature", 19: "FOLLOW n n n n flag",
+    20: "OFFER n list(signed_claim) signed_claim flag flag n", 21: "NO_OFFER n flag n", 22: "PIECE n n flag sized",
+    23: "ATTEST topic n n", 24: "ATTESTATION topic n n signature", 25: "READY sized n n signature", 26: "FORWARD n n sized",
+    27: "FORWARDED n outcome n n n sized", 28: "CONFIRM n", 29: "TARGET_REQUEST n n n flag", 30: "TARGET n claim flag sized",
+    31: "NO_TARGET n", 32: "PAGE_REQUEST n place n", 33: "PAGE n chunks flag", 34: "CHUNK_REQUEST n place request_size",
+    35: "CHUNKS n sized", 36: "RELEASE n flag", 37: "PROGRESS n place n n n n n list(pair)", 38: "CHOICE n n",
+    39: "SKIP_STATUS n n list(report)", 40: "SKIP_DECISION n n proposal signatures",
+}
+TUPLES = {
+    "pair": "n n", "credit": "flag n", "place": "sized n", "chunk": "n sized place", "skip": "n flag",
+    "proposal": "list(skip) flag", "signed_claim": "claim signatures",
 }
 
 
-def read_fields(r, types):
-    for name in types.split():
-        if name in TYPES:
-            read_fields(r, TYPES[name])
-        elif name.startswith("list("):
-            r.list(lambda: read_fields(r, name[5:-1]))
-        elif name == "position":
-            inner = Reader(r.sized())
-            read_fields(inner, "n n point")
-            inner.finish()
-        else:
-            r.bytes(64) if name == "signature" else getattr(r, name)()
+class FrameReader(Reader):
+    """Reads the types of FRAMES, where n is a varint. The committee has m members."""
+
+    def __init__(self, data, m):
+        super().__init__(data)
+        self.m = m
+
+    def fields(self, types):
+        return [self.field(name) for name in types.split()]
+
+    def field(self, name):
+        if name in TUPLES:
+            return self.fields(TUPLES[name])
+        if name.startswith("list("):
+            return self.list(lambda: self.field(name.removeprefix("list(").removesuffix(")")))
+        limits = {"parts": 8, "sync_outcome": 2, "topic": 1, "outcome": 4, "request_size": MIB}
+        return self.up_to(limits[name]) if name in limits else getattr(self, name)()
+
+    def rounds(self):
+        return [self.varint() for _ in range(self.m)]
+
+    n, trips = Reader.varint, rounds
+
+    def refs(self):
+        return self.list(lambda: self.field("pair"), 1024)
+
+    def chunks(self):
+        return self.list(lambda: self.field("chunk"), 64)
+
+    def claim(self):
+        start = self.offset
+        return Claim(*self.fields("n n n sized sized"), self.data[start:self.offset])
+
+    def report(self):
+        *promise, has_proposal = self.fields("n n n list(skip) flag flag flag")
+        return [promise, self.fields("proposal flag signature" if has_proposal else "flag")]
 
 
-def check_frame(vector):
-    r = Reader(bytes.fromhex(vector["bytes"]))
-    kind = r.u8()
-    name, _, types = FRAMES.get(kind, "unknown").partition(" ")
-    require(name == vector["name"], f"the kind {kind} is {name}")
-    read_fields(r, types)
+def read_frame(data, m):
+    """Returns the name of the kind, and the fields."""
+    r = FrameReader(data, m)
+    name, _, types = FRAMES[r.u8()].partition(" ")
+    fields = r.fields(types)
     r.finish()
+    return name, fields
 
 
-# Test vectors
-def within(label, function, *arguments):
-    try:
-        return function(*arguments)
-    except Invalid as error:
-        raise Invalid(f"{label}: {error}") from None
+def read_position(data):
+    """Returns the fields of the position in the claim of a state."""
+    r = FrameReader(data, None)
+    epoch, m = r.fields("n n")
+    return [epoch, *r.fields("n pair n n n list(pair)"), [r.field("credit") for _ in range(m)], *r.fields("flag n list(n)")]
 
 
-def check_refusals(vector, key, validate):
-    for i, invalid in enumerate(vector[key]):
-        try:
-            validate(bytes.fromhex(invalid["bytes"]))
-        except Invalid:
-            continue
-        raise Invalid(f"{key}[{i}] is valid by the rules")
+# Commits for an observer
+def read_commit(r):
+    commit = dict(zip(("epoch", "index", "time"), r.fields("n n n")))
+    count = r.varint()
+    commit |= zip(("digest", "stateDigest", "endsEpoch", "hasCounterDecided", "skips"), r.fields("sized sized flag flag list(skip)"))
+    return commit | {"blocks": [r.fields("n n n n n sized") for _ in range(count)]}
 
 
-def compare_commits(derived, vector, m):
-    expected = vector["commits"]
-    for i, (ours, theirs) in enumerate(zip(derived, expected)):
-        # A replica reports only some parts of a commit. The digest covers the others.
-        if "recorded" in vector:
-            ours["blocks"] = [[round, author % m] for round, author in ours["blocks"]]
-        for key in ("index", "time", "blocks", "digest") if "recorded" in vector else {**ours, **theirs}:
-            require(ours.get(key) == theirs.get(key), f"commit {i} has {key} {ours.get(key)}, not {theirs.get(key)}")
-    has_more = vector.get("mayHaveMoreCommits") and len(derived) > len(expected)
-    require(has_more or len(derived) == len(expected), f"the rules give {len(derived)} commits, not {len(expected)}")
-
-
-def check_graph(vector):
-    # The simulator, from which graphs are recorded, has no real hashes and signatures.
-    genesis = within("genesis", read_genesis, bytes.fromhex(vector["genesis"]), "recorded" not in vector)
-    epoch = genesis.epoch
-    for i, end in enumerate(vector["epochs"]):
-        epoch = within(f"epochs[{i}]", verify_epoch_certificate, bytes.fromhex(end), genesis, epoch)
-    graph = Graph(genesis, epoch)
-    for i, block in enumerate(vector["blocks"]):
-        within(f"blocks[{i}]", graph.add, bytes.fromhex(block))
-    compare_commits(list(Log(graph, vector["slotDrop"], vector["slotRegain"]).commits()), vector, epoch.committee.m)
-    check_refusals(vector, "invalidBlocks", graph.validate)
-    check_refusals(vector, "invalidEpochs", lambda data: verify_epoch_certificate(data, genesis, genesis.epoch))
-
-
-def check_file(path):
-    with open(path, "rb") as file:
-        vectors = json.load(file)
-    graphs, frames = vectors["graphs"], vectors["frames"]
-    for i, graph in enumerate(graphs):
-        within(graph.get("recorded", f"graph {i}"), check_graph, graph)
-    for frame in frames:
-        within(f"frame {frame['name']}", check_frame, frame)
-    commits = sum(len(graph["commits"]) for graph in graphs)
-    refusals = sum(len(graph["invalidBlocks"]) + len(graph["invalidEpochs"]) for graph in graphs)
-    return f"ok: {len(graphs)} graphs, {commits} commits, {refusals} refusals, {len(frames)} frames"
-
-
-if __name__ == "__main__":
-    try:
-        print(check_file(sys.argv[1]))
-    except Invalid as difference:
-        print(difference)
-        sys.exit(1)
+def read_offer(frames, index, genesis, epochs):
+    """Returns the commits of an OFFER and its pieces, for an observer that has the commits up to `index`."""
+    committee, commits = epochs[-1].committee, []
+    (_id, further, first, *_), *pieces = [read_frame(frame, committee.m)[1] for frame in frames]
+    require("piece size", all(is_last or len(data) >= 256 * 1024 for _id, _piece, is_last, data in pieces))
+    claims, joined = [first, *further], Reader(b"".join(data for *_, data in pieces))
+    require("offer size", sum(claim.size for claim, _ in claims[:-1]) <= 2 * MIB)
+    for claim, signatures in claims:
+        require("range of a claim", 1 <= claim.first <= index + 1 and index < claim.last)
+        epoch = max(each.number for each in epochs if each.index < claim.last)
+        text = b"quorate attestation 1\0" + genesis.H(varint(epoch) + claim.encoded)
+        require("stake of a claim", signed_stake(signatures, text, committee) > committee.f)
+        r, hashes = FrameReader(joined.bytes(claim.size), committee.m), []
+        for index in range(claim.first, claim.last + 1):
+            start = r.offset
+            commits.append(read_commit(r))
+            require("index of a commit", commits[-1]["index"] == index)
+            hashes.append(genesis.H(r.data[start:r.offset]))
+        r.finish()
+        require("digest of a claim", genesis.H(b"".join(hashes)) == claim.digest)
+    return commits

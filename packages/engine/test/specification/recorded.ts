@@ -3,7 +3,6 @@ import {
   createCommittee,
   DEFAULT_LIMITS,
   decodeEpochCertificate,
-  encodeGenesis,
   FORMAT_VERSION,
   LEVEL_MAX,
   toHex,
@@ -13,6 +12,7 @@ import type { AppliedCommit } from "@quorate/sim/world";
 import { Block, isProposal, readWord } from "../../src/dag/block.ts";
 import { blocksIn } from "../../src/dag/block-record.ts";
 import { DEFAULT_RULES } from "../../src/options.ts";
+import { genesisFile } from "./signers.ts";
 
 /**
  * The number of rounds in a simulated run whose blocks and commits are recorded as test data. It is larger than the smallest
@@ -49,8 +49,10 @@ export function recordRun(seed: number) {
   const { first } = run.world;
   const { gcDepth, payloadBytesMax, slotDrop, slotRegain, weakDepth } = { ...DEFAULT_RULES, ...drawn.rules };
   const limits = { ...DEFAULT_LIMITS, gcDepth, payloadBytesMax, weakDepth };
-  const genesis = encodeGenesis({
-    ...first,
+  const genesis = genesisFile({
+    members: first.members,
+    fault: first.fault,
+    window: first.window,
     clusterId: "00".repeat(16),
     formatVersion: FORMAT_VERSION,
     counts: "0123456789abcdef",
@@ -74,10 +76,10 @@ export function recordRun(seed: number) {
       });
     const last = epochs[number + 1]?.start ?? Number.POSITIVE_INFINITY;
     return {
-      recorded: `seed ${seed}, epoch ${number}`,
+      name: `seed ${seed}, epoch ${number}`,
       // The epoch certificate discards the later commits, and Byzantine members or clients may still write when the run ends.
       mayHaveMoreCommits: number < certificates.length || !isAtRest,
-      genesis: toHex(genesis),
+      genesis,
       epochs: certificates.slice(0, number).map(toHex),
       slotDrop,
       slotRegain,
@@ -88,8 +90,6 @@ export function recordRun(seed: number) {
           ...{ index, time, digest },
           blocks: blocks.map(({ author, round }) => [round, authorOf(author)]),
         })),
-      invalidBlocks: [],
-      invalidEpochs: [],
     };
   });
   return graphs.filter(({ commits }) => commits.length > 0);

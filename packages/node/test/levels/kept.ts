@@ -67,14 +67,14 @@ export async function printErrors(): Promise<string> {
 }
 
 /**
- * Returns one line with a hash for each sample frame and each sample DAG in docs/reference/vectors.json. The engine's tests check
- * that the code matches these samples, so a change of the wire format or of the ordering rules changes these lines.
+ * Returns one line with a hash for each case and each graph in docs/reference/vectors.json. The engine's tests check
+ * that the code matches these vectors, so a change of the wire format or of the ordering rules changes these lines.
  */
 export function printVectors(): string {
   const text = readFileSync(new URL("../../../../docs/reference/vectors.json", import.meta.url), "utf8");
-  const { frames, graphs } = JSON.parse(text) as Record<"frames" | "graphs", readonly { readonly name?: string }[]>;
+  const { cases, graphs } = JSON.parse(text) as Record<"cases" | "graphs", readonly { readonly name: string }[]>;
   const hashOf = (vector: object): string => createHash("sha256").update(JSON.stringify(vector)).digest("hex");
-  return [...frames, ...graphs].map((vector) => `${vector.name ?? "graph"} ${hashOf(vector)}\n`).join("");
+  return [...cases, ...graphs].map((vector) => `${vector.name} ${hashOf(vector)}\n`).join("");
 }
 
 export function repliesOf(replica: RunningReplica, lines: readonly string[]): Facts["replies"] {

@@ -1,0 +1,30 @@
+// Reads docs/reference/vectors.json, and runs the programs in Python that check it.
+import { spawnSync } from "node:child_process";
+import { readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { fileURLToPath } from "node:url";
+import { temporaryDirectory } from "@quorate/test-kit";
+import type { Case } from "./cases.ts";
+
+const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
+
+export const VECTORS: string = pathOf("../../../../docs/reference/vectors.json");
+
+export interface Vectors {
+  readonly graphs: readonly { readonly name: string; readonly genesis: object; readonly commits: object[] }[];
+  readonly cases: readonly Case[];
+}
+
+export const readVectors = (): Vectors =>
+  JSON.parse(readFileSync(VECTORS, "utf8").replace(/<(\d+)>/g, (_, length) => "0".repeat(Number(length))));
+
+export const hasPython = (): boolean => spawnSync("python3", ["-c", "import cryptography"]).status === 0;
+
+/** Runs a program of this folder with a file that has `input` as JSON and with `more` arguments, and returns its output. */
+export function runPython(program: string, input: object, ...more: readonly string[]): string {
+  const file = join(temporaryDirectory("vectors"), "input.json");
+  writeFileSync(file, JSON.stringify(input));
+  // With -B, Python leaves no cache in the repository.
+  const { stderr, stdout } = spawnSync("python3", ["-B", pathOf(program), file, ...more], { encoding: "utf8" });
+  return (stdout + stderr).trim();
+}
