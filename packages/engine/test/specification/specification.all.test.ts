@@ -34,6 +34,24 @@ describe.runIf(hasPython())("the reader in Python", () => {
     expect(read({ graphs: [], cases })).toBe("two faults: also breaks the rule 'window range'");
   });
 
+  it("has no mutant that the published vectors miss without a stated reason", () => {
+    const output = runPython("mutations.py", readVectors());
+    expect(output, output).toMatch(/^ok: \d{3,} mutants, /);
+  });
+
+  it("has a surviving mutant if the vectors lack the cases of a rule", () => {
+    const { cases, graphs } = readVectors();
+    const output = runPython(
+      "mutations.py",
+      { graphs, cases: cases.filter(({ breaks }) => breaks !== "time range") },
+      "check_well_formed",
+    );
+    expect(output.split("\n")).toEqual([
+      "no vector notices check_well_formed: require('time range', b.time <= 2 ** 47) → pass",
+      "no vector notices check_well_formed: b.time <= 2 ** 47 → b.time <= 2 ** 47 + 1",
+    ]);
+  });
+
   it(`derives the commits of the engine from ${GRAPHS} random graphs`, () => {
     const graphs = Array.from({ length: GRAPHS }, (_, seed) => {
       const window = seed % 4 === 1 ? 2 + (seed % 5) : 1;
