@@ -1,8 +1,9 @@
 // The cases for the form of blocks, for the rules of the graph, and for certificates. Each bound has a case on both of its sides.
 import { concatBytes, Writer } from "@quorate/core";
+import type { Case } from "@quorate/test-kit/specification";
 import { NO_DIGEST, withSignatures } from "../../src/dag/block.ts";
 import { BlockWriter, type Draft } from "./blocks.ts";
-import { type Case, casesOf, type Row } from "./cases.ts";
+import { casesOf, type Row } from "./cases.ts";
 import { commandOf, Graph } from "./graphs.ts";
 import { type Setup, Signers } from "./signers.ts";
 

@@ -1,14 +1,6 @@
 // Cases: the test vectors for single rules. docs/reference/specification.md describes their form.
 import { toHex } from "@quorate/core";
-
-export interface Case {
-  readonly type: string;
-  readonly name: string;
-  readonly graph?: string | undefined;
-  readonly input: unknown;
-  readonly breaks?: string | undefined;
-  readonly value?: unknown;
-}
+import type { Case } from "@quorate/test-kit/specification";
 
 /** The name and the input of a case. An invalid input also has the name of the one rule that it breaks. */
 export type Row<Input> = readonly [name: string, input: Input, breaks?: string];

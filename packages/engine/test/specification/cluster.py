@@ -19,7 +19,7 @@ class Traffic:
     def __init__(self, genesis, epochs):
         self.genesis, self.epochs = genesis, epochs
         self.blocks, self.entries = defaultdict(dict), defaultdict(dict)
-        self.offered, self.kinds = {}, set()
+        self.complete, self.offered, self.kinds = {}, {}, set()
 
     def read_connection(self, sender, frames):
         epoch, offer = self.epochs[0], []
@@ -27,6 +27,8 @@ class Traffic:
             if frame[0] == BLOCK:
                 b = read_block(frame, self.genesis, epoch)
                 self.blocks[epoch.number][b.content] = b
+                if not epoch.committee.byzantine or b.certificate:
+                    self.complete[b.content] = frame
             elif frame[0] not in OTHER_KINDS:
                 name, fields = read_frame(frame, epoch.committee.m)
                 self.kinds.add(name)
@@ -42,7 +44,7 @@ class Traffic:
                     case "PIECE", [_, _, is_last, _]:
                         offer.append(frame)
                         if is_last:
-                            commits = read_offer(offer, index, self.genesis, self.epochs[:epoch.number + 1])
+                            commits = read_offer(offer, index, self.genesis, self.epochs)
                             self.offered |= {commit["index"]: commit for commit in commits}
 
     def note_signature(self, author, digests, signature):
@@ -54,8 +56,8 @@ class Traffic:
         graph = Graph(self.genesis, epoch)
         for b in sorted(self.blocks[epoch.number].values(), key=lambda b: (b.round, -b.author)):
             entries = self.entries[self.genesis.H(b.content)]
-            if not epoch.committee.byzantine:
-                graph.add(b.content)
+            if b.content in self.complete:
+                graph.add(self.complete[b.content])
             elif epoch.committee.is_quorum(entries):
                 certificate = b"".join(entries[author] for author in sorted(entries))
                 graph.add(b.content + certificate + len(certificate).to_bytes(2, "little"))

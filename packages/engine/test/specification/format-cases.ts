@@ -18,8 +18,9 @@ import {
   WORDS_MAX,
   Writer,
 } from "@quorate/core";
+import type { Case } from "@quorate/test-kit/specification";
 import { CertificateForm } from "../../src/dag/certificate.ts";
-import { type Case, casesOf, inHex } from "./cases.ts";
+import { casesOf, inHex } from "./cases.ts";
 import type { Graph } from "./graphs.ts";
 import { FIRST_TIME, genesisFile, PUBLIC_KEYS, sha256, signAs } from "./signers.ts";
 

@@ -1,10 +1,11 @@
 // One frame of each kind, for three members, and frames at each bound of their fields.
 import { concatBytes, fromHex, Writer } from "@quorate/core";
+import type { Case } from "@quorate/test-kit/specification";
 import * as frames from "../../src/epochs/frames.ts";
 import { encodePoint, pointOf } from "../../src/epochs/history.ts";
 import * as kinds from "../../src/frame-kinds.ts";
 import * as messages from "../../src/messages.ts";
-import { type Case, casesOf, type Row } from "./cases.ts";
+import { casesOf, type Row } from "./cases.ts";
 
 const signature = new Uint8Array(64).fill(7);
 const bytes = Uint8Array.of(1, 2, 3);

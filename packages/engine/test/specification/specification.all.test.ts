@@ -1,9 +1,9 @@
 // Checks docs/reference/specification.md: its vectors are those of the engine, and a second implementation agrees with the engine.
 import { scaled } from "@quorate/test-kit";
+import { hasPython, readVectors, runPython, VECTORS } from "@quorate/test-kit/specification";
 import { describe, expect, it } from "vitest";
 import { printVectors } from "./cases.ts";
 import { randomGraph } from "./graphs.ts";
-import { hasPython, readVectors, runPython, VECTORS } from "./published.ts";
 import { recordRun } from "./recorded.ts";
 import { makeVectors } from "./vectors.ts";
 

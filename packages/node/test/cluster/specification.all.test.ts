@@ -15,8 +15,8 @@ import { tokenHash } from "@quorate/server";
 import { atEnd, waitUntil } from "@quorate/test-kit";
 import { type ClusterOptions, startCluster } from "@quorate/test-kit/cluster";
 import { splitLine } from "@quorate/test-kit/driver";
+import { hasPython, readVectors, runPython } from "@quorate/test-kit/specification";
 import { describe, expect, it } from "vitest";
-import { hasPython, readVectors, runPython } from "../../../engine/test/specification/published.ts";
 import { printGenesis, readGenesis } from "../../src/config/genesis-file.ts";
 
 type Roster = Parameters<Transport["setPeers"]>[0];
@@ -149,6 +149,8 @@ describe.runIf(hasPython())("the reader in Python", () => {
     const observer = cluster.replica(await cluster.addObserver());
     const write = async (value: string): Promise<void> => {
       await Promise.all([app.command("SET", "signed", value), shop.command("SET", "unsigned", value)]);
+      // After a read, r1 has applied both writes.
+      await shop.get("signed");
       const { commitIndex } = cluster.replica(0).status();
       await waitUntil(() => observer.status().commitIndex >= commitIndex, "the observer");
     };

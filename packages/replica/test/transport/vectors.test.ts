@@ -1,7 +1,7 @@
 // The transport gives the verdicts and the values that docs/reference/vectors.json has for first frames and for copies.
 import { fromHex, type Genesis, genesisHash, toHex } from "@quorate/core";
+import { readVectors } from "@quorate/test-kit/specification";
 import { expect, it } from "vitest";
-import { readVectors } from "../../../engine/test/specification/published.ts";
 import { createNodeCrypto } from "../../src/crypto/node-crypto.ts";
 import { newPeerCounters, REFUSALS } from "../../src/transport/facts.ts";
 import { decodeAnswer, HELLO_BYTES_MAX } from "../../src/transport/hello.ts";

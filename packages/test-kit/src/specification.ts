@@ -3,14 +3,25 @@ import { spawnSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { temporaryDirectory } from "@quorate/test-kit";
-import type { Case } from "./cases.ts";
+import { temporaryDirectory } from "./temporary-directory.ts";
 
 const pathOf = (name: string): string => fileURLToPath(new URL(name, import.meta.url));
 
-export const VECTORS: string = pathOf("../../../../docs/reference/vectors.json");
+export const VECTORS: string = pathOf("../../../docs/reference/vectors.json");
 
-export interface Vectors {
+const PROGRAMS = "../../engine/test/specification/";
+
+/** A test vector for a single rule. docs/reference/specification.md describes the keys. */
+export interface Case {
+  readonly type: string;
+  readonly name: string;
+  readonly graph?: string | undefined;
+  readonly input: unknown;
+  readonly breaks?: string | undefined;
+  readonly value?: unknown;
+}
+
+interface Vectors {
   readonly graphs: readonly { readonly name: string; readonly genesis: object; readonly commits: object[] }[];
   readonly cases: readonly Case[];
 }
@@ -20,11 +31,13 @@ export const readVectors = (): Vectors =>
 
 export const hasPython = (): boolean => spawnSync("python3", ["-c", "import cryptography"]).status === 0;
 
-/** Runs a program of this folder with a file that has `input` as JSON and with `more` arguments, and returns its output. */
+/** Runs a program of the folder `PROGRAMS` with a file that has `input` as JSON and with `more` arguments, and returns its output. */
 export function runPython(program: string, input: object, ...more: readonly string[]): string {
   const file = join(temporaryDirectory("vectors"), "input.json");
   writeFileSync(file, JSON.stringify(input));
   // With -B, Python leaves no cache in the repository.
-  const { stderr, stdout } = spawnSync("python3", ["-B", pathOf(program), file, ...more], { encoding: "utf8" });
+  const { stderr, stdout } = spawnSync("python3", ["-B", pathOf(PROGRAMS + program), file, ...more], {
+    encoding: "utf8",
+  });
   return (stdout + stderr).trim();
 }
