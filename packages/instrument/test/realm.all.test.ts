@@ -267,6 +267,7 @@ describe("no counted code can catch", () => {
   it.for([
     ["in the module", "const down = () => down() + 1; down();"],
     ["in a price", "let list = []; for (let at = 0; at < 20_000; at++) list = [list]; String(list);"],
+    ["while V8 compiles a pattern", "let n = 0; const down = () => [n++ % 32 || ''.search('a|' + n), down()]; down();"],
     ["in the kernel, below the module", "const down = () => [context.random(2), down()]; down();"],
     ["in a command of the host that the module calls", 'context.call("host.overflow");'],
     ["in a getter that the host reads", "const down = () => down() + 1; state.get({ get a() { return down(); } });"],

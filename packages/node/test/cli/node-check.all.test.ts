@@ -17,6 +17,7 @@ const CASES: readonly (readonly [...Change, named: string])[] = [
   [...sockets("parser.getCurrentBuffer", "parser.moved"), "_http_common"],
   [...sockets("prototype._init =", "prototype._moved ="), "_init"],
   ["stack-overflow.ts", "Maximum call stack", "Moved", "the message of a stack overflow"],
+  ["stack-overflow.ts", "Invalid regular expression", "Moved", "the message of a stack overflow"],
   [...sockets("HTTPParser.kOnExecute", "HTTPParser.kMoved"), "kOnExecute"],
   [...sockets("parser.consume(handle)", "void handle"), "consume"],
   [...sockets("else parser.unconsume()", "else void 0"), "unconsume"],

@@ -6,7 +6,7 @@ import { byteString, bytesOf } from "@quorate/machine";
 import { garbageCollector } from "../gate/measured-memory.ts";
 import { tryPlainSockets } from "./plain-trials.ts";
 import { withSocketPair } from "./socket-pair.ts";
-import { freeStackLevels } from "./stack.ts";
+import { tryOverflows } from "./stack.ts";
 import { tryHandshakeLimit, tryTlsConnection } from "./tls-trials.ts";
 import { demand, tryInterface } from "./trial.ts";
 
@@ -30,7 +30,7 @@ export function checkNode(): Promise<void> {
 
 async function runTrials(): Promise<void> {
   for (const trial of SOCKET_TRIALS) await withSocketPair(trial);
-  await tryInterface("the message of a stack overflow", freeStackLevels);
+  await tryInterface("the message of a stack overflow", tryOverflows);
   await tryInterface("latin1Slice, latin1Write and hexSlice of Buffer", tryEncodings);
   // The trial collects nothing, because that could take long in a program that embeds a replica.
   await tryInterface("the flag --expose-gc of V8", garbageCollector);

@@ -17,14 +17,23 @@ function descend(goesOn: () => boolean): void {
 }
 
 /** Returns the number of levels that fit into the stack. Throws if the state machine would not recognize the overflow. */
-export function freeStackLevels(): number {
+function freeStackLevels(atEachLevel?: (level: number) => void): number {
   let levels = 0;
   try {
-    descend(() => ++levels < LEVELS_MAX);
+    descend(() => {
+      atEachLevel?.(levels);
+      return ++levels < LEVELS_MAX;
+    });
   } catch (error) {
     demand(isStackOverflow(error), `an overflow throws ${String(error)}`);
   }
   return levels;
+}
+
+/** Overflows the stack in a call, and while V8 compiles a regular expression, because the two errors differ. */
+export function tryOverflows(): void {
+  freeStackLevels();
+  freeStackLevels((level) => new RegExp(`a|${level}`).test(""));
 }
 
 /** Calls `run` with only about `bytes` of free stack. Throws if less than that is free. */
