@@ -23,7 +23,7 @@ it("the compile cache gets a private folder among the user's caches", () => {
   expect(safeCacheFolder({ HOME, XDG_CACHE_HOME, CACHE_DIRECTORY })).toBe(CACHE_DIRECTORY);
 });
 
-it.each([0o777, 0o770, 0o1777])("the compile cache is not kept in a folder with the mode %d", (mode) => {
+it.each([0o777, 0o770, 0o755, 0o1777])("the compile cache is not kept in a folder with the mode %d", (mode) => {
   expect(safeCacheFolder({ CACHE_DIRECTORY: folderWithMode(mode) })).toBeUndefined();
 });
 

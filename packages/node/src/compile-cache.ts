@@ -1,7 +1,7 @@
 // Keeps V8's compiled code of the command between starts, which saves about a quarter of a start's CPU time.
 //
 // V8 runs cached code without checking it, so another user who could write the cache could take over the replica and its keys.
-// The cache is therefore used only if no other user except root can change its folder, or any folder above it.
+// The cache is therefore used only if no other user except root can enter its folder, or change any folder above it.
 import { mkdirSync, realpathSync, statSync } from "node:fs";
 import module from "node:module";
 import { dirname, join } from "node:path";
@@ -9,6 +9,7 @@ import { dirname, join } from "node:path";
 /** Node.js writes the cache when the process exits, which a killed replica never does. So it is also written after this time. */
 const FLUSH_AFTER_MS = 10_000;
 const WRITABLE_BY_OTHERS = 0o022;
+const OPEN_TO_OTHERS = 0o077;
 /** In a folder with this bit, such as `/tmp`, a user can rename or remove only that user's own entries. */
 const STICKY = 0o1000;
 
@@ -26,7 +27,9 @@ export function safeCacheFolder(env: NodeJS.ProcessEnv): string | undefined {
   const path = ofSystemd || (caches && join(caches, "quorate"));
   if (!path) return undefined;
   try {
-    return makeIfSafe(path, false);
+    const folder = makeIfSafe(path);
+    // Node.js makes further folders inside, whose modes depend on the umask.
+    return folder !== undefined && (statSync(folder).mode & OPEN_TO_OTHERS) === 0 ? folder : undefined;
   } catch {
     // The file system may be read-only, and the command works without a cache.
     return undefined;
@@ -34,19 +37,19 @@ export function safeCacheFolder(env: NodeJS.ProcessEnv): string | undefined {
 }
 
 /** Checks each folder before it makes the next, so that `sudo` leaves no folder of root in the home of another user. */
-function makeIfSafe(path: string, mayBeShared: boolean): string | undefined {
+function makeIfSafe(path: string): string | undefined {
   if (statSync(path, { throwIfNoEntry: false }) === undefined) {
-    if (makeIfSafe(dirname(path), true) === undefined) return undefined;
+    if (makeIfSafe(dirname(path)) === undefined) return undefined;
     mkdirSync(path, { mode: 0o700, recursive: true });
   }
   const real = realpathSync(path);
-  return isProtected(real, mayBeShared) ? real : undefined;
+  return isProtected(real) ? real : undefined;
 }
 
-function isProtected(folder: string, mayBeShared: boolean): boolean {
+function isProtected(folder: string): boolean {
   const { mode, uid } = statSync(folder);
   const hasTrustedOwner = uid === 0 || uid === process.geteuid!();
-  const keepsOthersOut = (mode & WRITABLE_BY_OTHERS) === 0 || (mayBeShared && (mode & STICKY) !== 0);
+  const keepsOthersOut = (mode & WRITABLE_BY_OTHERS) === 0 || (mode & STICKY) !== 0;
   const parent = dirname(folder);
-  return hasTrustedOwner && keepsOthersOut && (parent === folder || isProtected(parent, true));
+  return hasTrustedOwner && keepsOthersOut && (parent === folder || isProtected(parent));
 }
