@@ -147,10 +147,16 @@ class Decoder {
   }
 }
 
+/** The copy of an object has no `toString`, so all objects would become the same key. */
+function wordOf<T>(word: T): T {
+  if (Object(word) === word) throw new TypeError("a key or a word must be a string; convert the object with String()");
+  return word;
+}
+
 const stateOf = (state: ModuleState): ModuleState => ({
-  get: (key) => askForData(() => state.get(host.receive(key))),
-  set: (key, value) => ask(() => state.set(host.receive(key), host.receive(value))),
-  delete: (key) => ask(() => state.delete(host.receive(key))),
+  get: (key) => askForData(() => state.get(wordOf(key))),
+  set: (key, value) => ask(() => state.set(wordOf(key), host.receive(value))),
+  delete: (key) => ask(() => state.delete(wordOf(key))),
   entries: (options) => askForData(() => state.entries(host.receive(options))),
 });
 
@@ -161,7 +167,7 @@ const contextOf = ({ author, call, index, level, random, time, user }: ModuleCon
   author,
   user,
   random: (bound) => ask(() => random(host.receive(bound))),
-  call: (...words) => askForData(() => call(...host.receive(words))),
+  call: (...words) => askForData(() => call(...words.map(wordOf))),
 });
 
 function modulesOf(evaluate: Evaluate): readonly ModuleOptions[] {

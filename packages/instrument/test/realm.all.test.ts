@@ -365,6 +365,16 @@ describe("importCounted", () => {
     await expect(loading).rejects.toThrow(message!);
   });
 
+  it.for(["state.set(id, 1)", "state.get(id)", 'context.call("m.read", id)'])(
+    "fails %s if the id is an object",
+    async (call) => {
+      const driver = new Driver({
+        modules: [await load(fileOf(call, 'const id = Object.freeze({ toString: () => "a" });'))],
+      });
+      expect(driver.cli("m.write key")).toContain(DEFECT);
+    },
+  );
+
   it.for(["node:buffer", "buffer", "@quorate/core"])("rejects a module that imports %s", async (name) => {
     await expect(load(fileOf("all", `import * as all from "${name}";`))).rejects.toThrow(`cannot import ${name}`);
   });
