@@ -30,6 +30,19 @@ export const BACKLOG_CANARIES: readonly Canary[] = [
     report: /last backlog/,
   },
   {
+    name: "single-blocks-in-debt",
+    about: "a member without credit makes only single blocks, however long no commit follows",
+    scenario: named("window-in-debt"),
+    sabotage() {
+      const { derived } = Backpressure.prototype;
+      replace(Backpressure.prototype, "derived", function (this: Backpressure, weight: number, isNeeded: boolean) {
+        derived.call(this, weight, isNeeded, Number.POSITIVE_INFINITY);
+      });
+    },
+    verdict: "no-progress",
+    report: /pause: a quorum could vote/,
+  },
+  {
     name: "no-shortcut",
     about: "a slow member copies no snapshot before its backlog is full",
     scenario: named("shortcut"),

@@ -77,7 +77,7 @@ function openApplier(machine: Machine, { commitMs = 0, roomBytes = Number.POSITI
       const index = (core.dag.top = Math.max(core.dag.top, machine.index) + 1);
       const commit = new EngineCommit({ ...pointAt(index), time: index }, [block as never], false);
       backlog.add(commit);
-      backpressure.derived(commit.weight, core.isNeeded);
+      backpressure.derived(commit.weight, core.isNeeded, clock.now());
     }
   };
   const applier = new Applier(core as never, { ...DEFAULT_TUNING, ...tuning }, ports as never);

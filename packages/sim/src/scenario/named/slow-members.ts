@@ -3,6 +3,7 @@ import type { Millis } from "@quorate/core";
 import type { TimedFault } from "../../fault/fault.ts";
 import type { ScenarioRun } from "../../run/scenario-run.ts";
 import { DEFAULT_WORKLOAD } from "../../workload/workload.ts";
+import { randomSlowScenario } from "../random-slow-members.ts";
 import { defineScenario, equalStakes, type Scenario, type Violation } from "../scenario.ts";
 import { expectEvents, expectNote, keepWriting } from "./expect.ts";
 
@@ -83,6 +84,13 @@ const slowSpare = defineScenario({
     ...expectNote(run, "reported as not voting", { most: 0 }),
   ],
 });
+
+/** Five members have a window of 32 rounds. One slow member dies, and the quorum then needs another one, which is six times too slow. */
+const windowInDebt: Scenario = {
+  ...randomSlowScenario(183),
+  name: "window-in-debt",
+  about: "writes continue although one commit needs a whole window of blocks from a member without credit",
+};
 
 const BACKLOG_BYTES_MAX = 200_000;
 
@@ -196,6 +204,7 @@ export const SLOW_MEMBERS: readonly Scenario[] = [
       ...expectNote(run, "reported as not voting", { least: 1 }),
     ],
   },
+  windowInDebt,
   stall,
   cut,
   replace,
