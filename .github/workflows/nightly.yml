@@ -24,7 +24,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        name: [simulator, canaries, machine, votes, workers, writers, members, transfers, outages, forgeries, upgrade, fatal, incidents, riders, distances, windows, links, log, differential, histories, churn, work, power]
+        name: [simulator, canaries, machine, votes, workers, writers, members, transfers, outages, forgeries, upgrade, fatal, incidents, riders, distances, windows, links, slow, log, differential, histories, churn, work, power]
     env:
       COMMAND: npm run test:long -- ${{ matrix.name }} --from ${{ needs.seed.outputs.day }}00000
     steps:
