@@ -18,6 +18,7 @@ const OUTSIDE_OF_REPLICAS = /\.test\.ts$|^packages\/(client|console|instrument|s
  */
 const BUILT = {
   "packages/counters/src/prices.ts": "it changes the flags of a literal",
+  "packages/server/src/node-check/stack.ts": "it adds a number to a constant, and has no repetition",
   "services/http/src/routes.ts": "the paths of the routes are constants, whose parts a slash separates",
   "services/redis/src/forward/link.ts": "it joins constants, which have no nested or adjacent repetition",
 };
