@@ -195,7 +195,8 @@ describe("the published packages", () => {
     if (each.name === "quorate") expect(names.length).toBeLessThanOrEqual(200);
   });
 
-  it("compile and run the examples and each program of docs/embedding.md", async (context) => {
+  // It starts a cluster for each program, on two releases of Node.js, which takes up to five minutes on a busy machine.
+  it("compile and run the examples and each program of docs/embedding.md", { timeout: 900_000 }, async (context) => {
     needsInstallation(context);
     for (const name of ["job-runner", "auction", "presence"])
       cpSync(join(root, "examples", name), join(program, name), {

@@ -1,4 +1,4 @@
-// Keeps V8's compiled code of the command between starts, which saves about a quarter of a start's CPU time.
+// Keeps V8's compiled code of the command between starts, which saves 10 to 15 % of a start's CPU time.
 //
 // V8 runs cached code without checking it, so another user who could write the cache could take over the replica and its keys.
 // The cache is therefore used only if no other user except root can enter its folder, or change any folder above it.
