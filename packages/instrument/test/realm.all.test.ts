@@ -273,7 +273,10 @@ describe("no counted code can catch", () => {
     ["while V8 compiles a pattern", "let n = 0; const down = () => [n++ % 32 || ''.search('a|' + n), down()]; down();"],
     ["in the kernel, below the module", "const down = () => [context.random(2), down()]; down();"],
     ["in a command of the host that the module calls", 'context.call("host.overflow");'],
-    ["in a getter that the host reads", "const down = () => down() + 1; state.entries({ get a() { return down(); } });"],
+    [
+      "in a getter that the host reads",
+      "const down = () => down() + 1; state.entries({ get a() { return down(); } });",
+    ],
   ])("a stack overflow %s, which stops the replica in a write and fails a read", async ([, failure]) => {
     // This test needs its own process, because Vitest wraps each use of an import in a `catch`, which can hide an overflow.
     const stdout = await outputOf(`
@@ -298,7 +301,11 @@ describe("no counted code can catch", () => {
     ["memory in a price", "'x'.repeat(1e8).charCodeAt(0);", BYTES],
     ["steps in the kernel", 'context.call("host.costly");', STEPS],
     ["work in a command that the module calls", 'if (key === "0") for (;;); context.call("m.read", 0);', STEPS],
-    ["memory at the border", "let all = []; for (let at = 0; at < 60; at++) all = [all, all]; state.entries(all);", BYTES],
+    [
+      "memory at the border",
+      "let all = []; for (let at = 0; at < 60; at++) all = [all, all]; state.entries(all);",
+      BYTES,
+    ],
   ])("an exceeded limit of %s", async ([, failure, expected]) => {
     const driver = new Driver({ modules: [await load(escaping(failure!)), HOST], config: LIMITS });
     for (const at of ESCAPES.keys()) {
