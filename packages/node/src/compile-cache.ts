@@ -1,6 +1,6 @@
 // Keeps V8's compiled code of the command between starts, which saves 10 to 15 % of a start's CPU time.
 //
-// V8 runs cached code without checking it, so another user who could write the cache could take over the replica and its keys.
+// V8 runs cached code without checking it. A user with write access to the cache could therefore read the keys of the replica.
 // The cache is therefore used only if no other user except root can enter its folder, or change any folder above it.
 import { mkdirSync, realpathSync, statSync } from "node:fs";
 import module from "node:module";
