@@ -1,7 +1,11 @@
 // Checks that the cluster decides commits whenever a quorum can vote, however far the states of its members are behind.
 //
 // The check trusts the network, so it fits only scenarios without partitions, lost frames or Byzantine delays.
-import { createCommittee, type Millis } from "@quorate/core";
+//
+// With a window, the slot of an absent member is decided only one wave later, and by a slot that may be undecided too. That takes up
+// to one wave for each member that may crash, and one more. Each of those waves counts as progress.
+import { type Committee, createCommittee, type Millis, type Round } from "@quorate/core";
+import { waveOf } from "@quorate/engine/internals";
 import type { Replica } from "../world/replica.ts";
 
 /** Only a start works for longer than this without a break. The member cannot vote meanwhile. */
@@ -12,6 +16,9 @@ export class PauseWatch {
   /** The highest commit that any replica has decided, and the time since which a quorum could have decided another one. */
   #decided = "";
   #since: Millis = 0;
+  /** The round at the time `#since`, and the number of waves that have passed since the last commit. */
+  #round: Round = 0;
+  #waves = 0;
   violation: string | undefined;
 
   constructor(pauseMsMax: Millis) {
@@ -39,9 +46,19 @@ export class PauseWatch {
       ({ machine, status }) => status.waitingBytes > 0 && status.commitIndex === machine.index,
     );
     const decided = `commit ${Math.max(...inEpoch.map(({ status }) => status.commitIndex))} of epoch ${newest}`;
-    if (!hasQuorum || !isAwaited || decided !== this.#decided) this.#since = now;
+    const round = Math.max(...inEpoch.map(({ status }) => status.round));
+    const isPaused = hasQuorum && isAwaited && decided === this.#decided;
+    if (!isPaused || this.#hasPassedWave(createCommittee(voters[0]!.runtime.epoch), round)) {
+      this.#since = now;
+      this.#round = round;
+      this.#waves = isPaused ? this.#waves + 1 : 0;
+    }
     this.#decided = decided;
     if (now > this.#since + this.#pauseMsMax)
       this.violation ??= `a quorum could vote since ${this.#since.toFixed(0)} ms, but nothing followed ${decided} for ${this.#pauseMsMax} ms`;
+  }
+
+  #hasPassedWave(committee: Committee, round: Round): boolean {
+    return committee.window > 1 && this.#waves <= committee.fault.crash && round >= this.#round + waveOf(committee);
   }
 }
