@@ -16,8 +16,11 @@ function errorsAtEndOfStack(run: () => unknown): unknown[] {
   return errors;
 }
 
-it("isStackOverflow recognizes an overflow while V8 parses or compiles a regular expression", () => {
-  const run = (source = "a|b") => new RegExp(source).test("");
+it.for([
+  ["a short", "a|b"],
+  ["a deeply nested", `${"(?:b|".repeat(1000)}a${")".repeat(1000)}`],
+])("isStackOverflow recognizes an overflow while V8 parses or compiles %s regular expression", ([, pattern]) => {
+  const run = (source = pattern!) => new RegExp(source).test("");
   // The first call compiles the function, which needs as much stack as compiling a pattern.
   run("c|d");
   const errors = errorsAtEndOfStack(run);

@@ -15,8 +15,11 @@ export function isStackOverflow(error: unknown): boolean {
 
 /**
  * V8 compiles a regular expression at its first use, and needs 40 kB of stack for that. If less is free, it reports the pattern as
- * invalid, while a replica that has used the pattern before succeeds. This test uses no pattern, because it runs with a full stack.
+ * invalid, while a replica that has used the pattern before succeeds. For a deeply nested pattern, the message is that of a pattern
+ * that is too large. This test uses no pattern, because it runs with a full stack.
  */
 const isOverflowOfPattern = (message: string): boolean =>
   message.startsWith("Invalid regular expression: ") &&
-  (message.endsWith(": Stack overflow") || message.endsWith(`: ${OVERFLOW}`));
+  (message.endsWith(": Stack overflow") ||
+    message.endsWith(": Regular expression too large") ||
+    message.endsWith(`: ${OVERFLOW}`));

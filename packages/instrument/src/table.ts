@@ -37,7 +37,7 @@ function byName<Price>(rows: readonly (readonly [names: string, price: Price])[]
 }
 
 const REPLACED =
-  "concat copyWithin exec fill flat flatMap includes indexOf join lastIndexOf match matchAll replace replaceAll setFloat16 setFloat32 setFloat64 slice sort splice split test toSorted writeDoubleBE writeDoubleLE writeFloatBE writeFloatLE";
+  "concat copyWithin exec fill flat flatMap includes indexOf join lastIndexOf match matchAll replace replaceAll search setFloat16 setFloat32 setFloat64 slice sort splice split test toSorted writeDoubleBE writeDoubleLE writeFloatBE writeFloatLE";
 
 export const METHODS: ReadonlyMap<string, MethodPrice> = byName<MethodPrice>([
   ["at charAt charCodeAt clear codePointAt next pop return throw valueOf", {}],
@@ -57,7 +57,7 @@ export const METHODS: ReadonlyMap<string, MethodPrice> = byName<MethodPrice>([
   ["push", { bytesForEach: 20 }],
   ["shift", { receiver: "moved" }],
   ["unshift", { receiver: "moved", bytesForEach: 20 }],
-  ["reverse search trim trimEnd trimStart", { receiver: "read", bytes: 32 }],
+  ["reverse trim trimEnd trimStart", { receiver: "read", bytes: 32 }],
   ["map", { receiver: "mapped" }],
   ["toReversed toSpliced with", { receiver: "copied" }],
   ["filter", { receiver: "filtered" }],

@@ -30,6 +30,7 @@ const PACKAGE = `
   export function caught(run) { try { run(); } catch (error) { return error; } }
   export const now = () => [() => Date.now(), () => new Date(), () => Temporal.Now.instant(), () => Math.random()];
   export const lastMatch = (text) => [RegExp.$1 ?? null, /(.+)/.test(text)];
+  export const matches = (source) => new RegExp(source).test("");
   export const lowerTraceLimit = () => (Error.stackTraceLimit = (Error.stackTraceLimit ?? 9) - 1);
   /** Returns all objects that are reachable from the roots. */
   export function reachable(...roots) {
@@ -270,7 +271,10 @@ describe("no counted code can catch", () => {
   it.for([
     ["in the module", "const down = () => down() + 1; down();"],
     ["in a price", "let list = []; for (let at = 0; at < 20_000; at++) list = [list]; String(list);"],
-    ["while V8 compiles a pattern", "let n = 0; const down = () => [n++ % 32 || ''.search('a|' + n), down()]; down();"],
+    [
+      "while V8 compiles a pattern",
+      "let n = 0; const down = () => [n++ % 32 || library.matches('a|' + n), down()]; down();",
+    ],
     ["in the kernel, below the module", "const down = () => [context.random(2), down()]; down();"],
     ["in a command of the host that the module calls", 'context.call("host.overflow");'],
     [
@@ -384,6 +388,11 @@ describe("importCounted", () => {
       expect(driver.cli("m.write key")).toContain(DEFECT);
     },
   );
+
+  it.for(["match", "matchAll", "search"])("fails a command that passes a client's text to %s", async (method) => {
+    const driver = new Driver({ modules: [await load(fileOf(`"abc".${method}(key)`))] });
+    for (const text of ["a", "a?".repeat(10_000)]) expect(printReply(driver.run("m.write", text))).toContain(DEFECT);
+  });
 
   it.for(["node:buffer", "buffer", "@quorate/core"])("rejects a module that imports %s", async (name) => {
     await expect(load(fileOf("all", `import * as all from "${name}";`))).rejects.toThrow(`cannot import ${name}`);
