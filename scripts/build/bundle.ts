@@ -63,7 +63,7 @@ async function buildCommand(root: string, name: string, outdir: string, plugins:
     splitting: true,
     // Each process keeps the source maps in memory, and a stack trace needs only their positions.
     sourcesContent: false,
-    plugins: [...plugins, countedModules],
+    plugins: [httpByRequire, ...plugins, countedModules],
     external: ["lmdb"],
     // Packages in CommonJS load the modules of Node.js with `require`.
     banner: {
@@ -95,6 +95,22 @@ export function bundleOptions(): BuildOptions {
     logLevel: "warning",
   };
 }
+
+/**
+ * An esbuild plugin that loads `node:http` with `require`. An import reads all exports of that module, and its export `WebSocket`
+ * loads the whole client of `fetch`, which a replica does not need.
+ */
+const httpByRequire: Plugin = {
+  name: "http-by-require",
+  setup(build) {
+    build.onResolve({ filter: /^node:http$/ }, ({ kind, path }) =>
+      kind === "require-call" ? { path, external: true } : { path, namespace: "required" },
+    );
+    build.onLoad({ filter: /./, namespace: "required" }, () => ({
+      contents: 'module.exports = require("node:http");',
+    }));
+  },
+};
 
 /**
  * An esbuild plugin that marks installed packages as external. The bundle imports them from `node_modules`, either at the root or
