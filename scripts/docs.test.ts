@@ -140,6 +140,10 @@ describe("documentation", () => {
     expect(chinese).toEqual(english);
   });
 
+  it("has a README of at most 1,000 words, so that a new reader reaches its end", () => {
+    expect(textOf("README.md").match(/\S+/g)!.length).toBeLessThanOrEqual(1000);
+  });
+
   it("has each page in the index", () => {
     const guides = pages.map(({ path }) => path).filter((path) => /^docs\/(?!README|decisions)/.test(path));
     expect(guides.filter((path) => !textOf("docs/README.md").includes(`(${relative("docs", path)})`))).toEqual([]);

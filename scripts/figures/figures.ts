@@ -138,78 +138,62 @@ function sizing(tables: Tables): string {
 interface SummaryRow {
   /** The label in English and in Chinese. */
   readonly labels: readonly [string, string];
-  readonly protocol: string;
-  /** The figure of Quorate, and that of the peer. */
+  /** The figure of Quorate, and that of the other system. */
   readonly figures: readonly number[];
-  readonly peer: string;
+  readonly other: "etcd" | "Redis";
 }
 
 /** Returns the rows of the READMEs. They include the largest loss of the overview against etcd, and that against Redis. */
-function summaryRows(tables: Tables, language: 0 | 1): readonly SummaryRow[] {
-  const rates = (name: string, row: RegExp, peer: string, protocol = "Redis") => ({
-    protocol,
-    figures: ["Quorate", peer].map((system) => tables.figure(name, row, `${system}: per second`)),
-    peer: tables.peer(peer),
+function summaryRows(tables: Tables): readonly SummaryRow[] {
+  const rates = (name: string, row: RegExp, other: SummaryRow["other"] = "etcd") => ({
+    figures: ["Quorate", other].map((system) => tables.figure(name, row, `${system}: per second`)),
+    other,
   });
   const afterKill = (column: string) => ({
-    protocol: "Redis",
     figures: ["Quorate", "etcd"].map((system) => tables.figure(`failover: ${system}`, /^`kill/, column)),
-    peer: tables.peer("etcd"),
+    other: "etcd" as const,
   });
+  const lossy = tables.rows("loss: latency").find((row) => row["case"] === "1 % lost")!;
   return [
+    { labels: ["Pause when a member dies, ms", "一个成员宕机时的停顿，毫秒"], ...afterKill("longest pause, ms") },
     {
-      labels: [
-        "pause of the other clients when a replica or the leader is killed, ms",
-        "杀掉一个副本或领导者时其他客户端的停顿，毫秒",
-      ],
-      ...afterKill("longest pause, ms"),
-    },
-    {
-      labels: [
-        "time until that member serves again, at 2,000 writes a second, ms",
-        "该成员恢复服务所需的时间，负载为每秒 2,000 次写入，毫秒",
-      ],
+      labels: ["Restart of that member under load, ms", "该成员在负载下重启，毫秒"],
       ...afterKill("it serves again after, ms"),
     },
     {
-      labels: ["mean latency of a write in five regions, simulated, ms", "五个区域中写入的平均延迟，模拟，毫秒"],
-      protocol: "–",
-      figures: ["window of 16", "best leader"].map((column) =>
-        tables.figure("regions: cases", /^five regions \d/, column),
-      ),
-      peer: ["ideal leader", "理想的领导者"][language]!,
+      labels: ["Write across five regions with 1 % packet loss, ms", "跨五个区域写入，丢包 1 %，毫秒"],
+      // Each cell begins with the mean.
+      figures: ["with lanes", "etcd"].map((column) => Number.parseInt(String(lossy[column]), 10)),
+      other: "etcd",
     },
     {
-      labels: ["writes per second, 64 connections", "每秒写入，64 个连接"],
-      ...rates("rates", /^writes, 64 connections \d/, "etcd"),
-    },
-    { labels: ["writes per second, 1 connection", "每秒写入，1 个连接"], ...rates("rates", /^writes, 1 /, "etcd") },
-    {
-      labels: ["puts per second, 48 connections", "每秒 put，48 个连接"],
-      ...rates("etcd: rates", /^put, 48 /, "etcd", "etcd"),
+      labels: ["Writes per second, 64 clients", "每秒写入，64 个客户端"],
+      ...rates("rates", /^writes, 64 connections \d/),
     },
     {
-      labels: ["writes per second, 64 connections with pipelines", "每秒写入，64 个连接，使用流水线"],
+      labels: ["Writes per second, etcd's protocol", "每秒写入，etcd 协议"],
+      ...rates("etcd: rates", /^put, 48 /),
+    },
+    {
+      labels: ["Writes per second, pipelined", "每秒写入，使用流水线"],
       ...rates("rates", /^writes, 64 connections ×/, "Redis"),
-    },
-    {
-      labels: ["ledger transactions per second, 64 clients", "每秒账本交易，64 个客户端"],
-      protocol: "JSON-RPC",
-      figures: [/^ERC-20 transfer 64/, /^CometBFT 64/].map((load) => tables.figure("ledger", load, "per second")),
-      peer: tables.peer("CometBFT"),
     },
   ];
 }
 
 /** Returns the benchmark summary table of the READMEs, in English (`language` 0) or in Chinese (1). */
 function summary(tables: Tables, language: 0 | 1): string {
-  const lines = summaryRows(tables, language).map(({ figures, labels, peer, protocol }) => {
+  const others = ["etcd", "Redis"];
+  const lines = summaryRows(tables).map(({ figures, labels, other }) => {
     const best = labels[0].endsWith(", ms") ? Math.min(...figures) : Math.max(...figures);
-    const [own, other] = figures.map((figure) =>
+    const [own, theirs] = figures.map((figure) =>
       figure === best ? `**${printNumber(figure)}**` : printNumber(figure),
     );
-    return `| ${[labels[language], protocol, own, other, peer].join(" | ")} |`;
+    return `| ${[labels[language], own, ...others.map((name) => (name === other ? theirs : ""))].join(" | ")} |`;
   });
-  const heads = ["| | Quorate's protocol | Quorate | peer | |", "| | Quorate 的协议 | Quorate | 同类系统 | |"];
-  return [heads[language], "|---|---|---:|---:|---|", ...lines].join("\n");
+  return [
+    `| | Quorate | ${others.map((name) => tables.peer(name)).join(" | ")} |`,
+    "|---|---:|---:|---:|",
+    ...lines,
+  ].join("\n");
 }
