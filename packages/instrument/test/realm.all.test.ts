@@ -394,6 +394,18 @@ describe("importCounted", () => {
     for (const text of ["a", "a?".repeat(10_000)]) expect(printReply(driver.run("m.write", text))).toContain(DEFECT);
   });
 
+  it.for(["split(find).length", 'replace(find, "").length', 'replaceAll(find, "").length'])(
+    "reads a client's JSON as a text in %s, as JavaScript does",
+    async (call) => {
+      const text = "[object Object]1".repeat(30);
+      const native = new Function("text", "find", `return text.${call}`);
+      const expression = `((text, find) => text.${call})("${text}", JSON.parse(key))`;
+      const driver = new Driver({ modules: [await load(fileOf(expression))] });
+      for (const find of [{ source: "a?".repeat(10_000), flags: "" }, { global: true }, 1, ["1"], null])
+        expect(printReply(driver.run("m.write", JSON.stringify(find)))).toBe(`(integer) ${native(text, find)}`);
+    },
+  );
+
   it.for(["node:buffer", "buffer", "@quorate/core"])("rejects a module that imports %s", async (name) => {
     await expect(load(fileOf("all", `import * as all from "${name}";`))).rejects.toThrow(`cannot import ${name}`);
   });
