@@ -57,6 +57,16 @@ describe("a shortcut", () => {
     }
   });
 
+  it("is wanted with clients within half a minute if each commit takes three seconds in many slices", () => {
+    const shortcut = new Shortcut();
+    const decisions = Array.from({ length: 10 }, () => {
+      for (let slice = 1; slice < 150; slice++) shortcut.applied(0, 20);
+      shortcut.applied(3000, 20);
+      return wants(shortcut, 0, 60_000, { hasClients: true });
+    });
+    expect([decisions[0], decisions.at(-1)]).toEqual([false, true]);
+  });
+
   it("names the speed that the applier had before the copy, for as long as that copy lasts", () => {
     const shortcut = measured();
     wants(shortcut, 0, 10_000);

@@ -20,10 +20,10 @@ const MEASURED_BYTES_MIN = 1024 * 1024;
 const SAVED_MS_MIN: Millis = 10_000;
 /**
  * One stall makes the applier seem far slower than it is. So that saving must last through this much work on further commits, in which
- * one slice counts for at most `CONFIRMING_SLICE_MS_MAX`.
+ * one commit counts with all its slices, but for at most `CONFIRMING_COMMIT_MS_MAX`.
  */
 const CONFIRMED_MS_MIN: Millis = 2000;
-const CONFIRMING_SLICE_MS_MAX: Millis = 100;
+const CONFIRMING_COMMIT_MS_MAX: Millis = 250;
 /** After a copy, the member applies commits for this multiple of its time, because a copy also takes the time of its sources. */
 const PAUSE_FACTOR = 2;
 /** One failed copy raises the expected time by at most this factor, so that a silent source does not rule out all later copies. */
@@ -67,6 +67,8 @@ export class Shortcut {
   #hasFailed = false;
   /** The work on commits since a shortcut has begun to promise `SAVED_MS_MIN`. */
   #confirmedMs: Millis = 0;
+  /** The time that the applier has needed since it last finished a commit. */
+  #commitMs: Millis = 0;
   /** The inputs of the last decision for a shortcut; undefined while none is wanted. */
   #reason: ShortcutInputs | undefined;
 
@@ -84,7 +86,10 @@ export class Shortcut {
     const kept = Math.exp(-ms / AVERAGED_MS);
     this.#applyMs = kept * this.#applyMs + Math.min(ms, AVERAGED_MS);
     this.#appliedWeight = kept * this.#appliedWeight + weight;
-    if (weight > 0) this.#confirmedMs += Math.min(ms, CONFIRMING_SLICE_MS_MAX);
+    this.#commitMs += ms;
+    if (weight === 0) return;
+    this.#confirmedMs += Math.min(this.#commitMs, CONFIRMING_COMMIT_MS_MAX);
+    this.#commitMs = 0;
   }
 
   /** Decides whether a shortcut is wanted. `inputs` is undefined if the backlog is short. During the copy, `copied` decides. */
