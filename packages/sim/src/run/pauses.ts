@@ -3,7 +3,8 @@
 // The check trusts the network, so it fits only scenarios without partitions, lost frames or Byzantine delays.
 //
 // With a window, the slot of an absent member is decided only one wave later, and by a slot that may be undecided too. That takes up
-// to one wave for each member that may crash, and one more. Each of those waves counts as progress.
+// to one wave for each member that may crash, and one more. Each of those waves counts as progress, if a member was absent shortly
+// before.
 import { type Committee, createCommittee, type Millis, type Round } from "@quorate/core";
 import { waveOf } from "@quorate/engine/internals";
 import type { Replica } from "../world/replica.ts";
@@ -19,6 +20,8 @@ export class PauseWatch {
   /** The round at the time `#since`, and the number of waves that have passed since the last commit. */
   #round: Round = 0;
   #waves = 0;
+  /** The last round in which a member of the newest epoch did not vote, or was more than a window behind. */
+  #absentRound: Round = Number.NEGATIVE_INFINITY;
   violation: string | undefined;
 
   constructor(pauseMsMax: Millis) {
@@ -47,6 +50,9 @@ export class PauseWatch {
     );
     const decided = `commit ${Math.max(...inEpoch.map(({ status }) => status.commitIndex))} of epoch ${newest}`;
     const round = Math.max(...inEpoch.map(({ status }) => status.round));
+    const epoch = inEpoch[0]?.runtime.epoch;
+    const present = voters.filter(({ status }) => status.round + epoch!.window >= round);
+    if (present.length !== epoch?.members.length) this.#absentRound = round;
     const isPaused = hasQuorum && isAwaited && decided === this.#decided;
     if (!isPaused || this.#hasPassedWave(createCommittee(voters[0]!.runtime.epoch), round)) {
       this.#since = now;
@@ -59,6 +65,9 @@ export class PauseWatch {
   }
 
   #hasPassedWave(committee: Committee, round: Round): boolean {
-    return committee.window > 1 && this.#waves <= committee.fault.crash && round >= this.#round + waveOf(committee);
+    const wave = waveOf(committee);
+    const wavesMax = committee.fault.crash + 1;
+    const wasAbsent = this.#absentRound + wavesMax * wave >= this.#round;
+    return committee.window > 1 && wasAbsent && this.#waves < wavesMax && round >= this.#round + wave;
   }
 }
