@@ -34,3 +34,7 @@ it.for(["(", "(: Stack overflow", "(/: Stack overflow\n"])(
     expect(() => new RegExp(source)).toThrow(expect.toSatisfy((error) => !isStackOverflow(error)));
   },
 );
+
+it("isStackOverflow is false for an error whose message only begins with the text of a client", () => {
+  expect(isStackOverflow(new RangeError("Maximum call stack size exceeded is out of range"))).toBe(false);
+});

@@ -9,7 +9,7 @@ const isError = (value: unknown): value is Error => Object.prototype.toString.ca
  */
 export function isStackOverflow(error: unknown): boolean {
   if (!isError(error)) return false;
-  if (error.name === "RangeError") return `${error.message}`.startsWith(OVERFLOW);
+  if (error.name === "RangeError") return error.message === OVERFLOW || error.message === `${OVERFLOW}.`;
   return error.name === "SyntaxError" && isOverflowOfPattern(`${error.message}`);
 }
 
