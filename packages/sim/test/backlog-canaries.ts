@@ -1,5 +1,5 @@
 // Broken rules for slow members.
-import { Backpressure, EpochChain, EpochSupervisor, Shortcut } from "@quorate/engine/internals";
+import { Backpressure, Detours, EpochChain, EpochSupervisor, Shortcut } from "@quorate/engine/internals";
 import { findScenario } from "../src/scenario/registry.ts";
 import { defineScenario } from "../src/scenario/scenario.ts";
 import { DEFAULT_WORKLOAD } from "../src/workload/workload.ts";
@@ -72,6 +72,14 @@ export const BACKLOG_CANARIES: readonly Canary[] = [
     sabotage: () => replaceGetter(Shortcut.prototype, "weightPerMs", () => 0),
     verdict: "no-progress",
     report: /last epoch under load/,
+  },
+  {
+    name: "bridge-waits-for-copy",
+    about: "a member with a full backlog applies nothing during a copy, although the ends of a dead link depend on it",
+    scenario: named("slow-bridge"),
+    sabotage: () => replaceGetter(Detours.prototype, "isBridge", () => false),
+    verdict: "no-progress",
+    report: /pause: a quorum could vote/,
   },
   {
     name: "hasty-replacement",

@@ -77,6 +77,22 @@ export class Detours {
     });
   }
 
+  /**
+   * Whether the other members lack the links to be a quorum without this replica. The ends of a dead link can depend on this replica to
+   * forward or sign their blocks. The graph does not show that, because they do not need its blocks.
+   */
+  get isBridge(): boolean {
+    const { committee, self } = this.#core;
+    const { stakes, thresholds } = committee;
+    const isIndependent = (member: AuthorIndex): boolean => {
+      const report = this.#reports.get(member);
+      if (report === undefined) return this.has(member);
+      const lost = [...new Set([self, ...report.unlinked])].reduce((sum, other) => sum + stakes[other]!, 0);
+      return thresholds.total - lost >= thresholds.quorum;
+    };
+    return stakes.reduce((sum, stake, member) => sum + (isIndependent(member) ? stake : 0), 0) < thresholds.quorum;
+  }
+
   /** Whether the author's blocks take a detour around a link that is down. */
   has(author: AuthorIndex): boolean {
     return this.#detours.has(author);

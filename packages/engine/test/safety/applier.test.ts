@@ -64,6 +64,7 @@ function openApplier(machine: Machine, { commitMs = 0, roomBytes = Number.POSITI
     vouchers: { mayApply: () => machine.wait !== "vouchers" },
     lacksAnswers: () => machine.wait === "lost-disk",
     isReplacingState: () => machine.wait === "snapshot",
+    isBridge: () => false,
   };
   const block = {
     size: COMMIT_BYTES,

@@ -149,6 +149,17 @@ const cut: Scenario = {
   script: (run) => run.after(200, () => keepWriting(run, [0, WRITER])),
 };
 
+/** The quick members reach each other only through the slow one. Its votes cannot slow them down, so its backlog fills during a copy. */
+const slowBridge: Scenario = {
+  ...slowSpare,
+  name: "slow-bridge",
+  about: "writes continue while the member between the ends of a dead link copies a snapshot with a full backlog",
+  tuning: { ...TUNING, backlogBytesMax: BACKLOG_BYTES_MAX, chunkBytes: 2048, snapshotBytesPerSecond: 10_000 },
+  faults: [slowdown(60), { at: 1_400, fault: { verb: "cut", ends: [0, WRITER], isOneWay: false } }],
+  script: (run) => run.after(200, () => write(run, run.now, 60)),
+  check: (run) => [...expectEvents(run, "backlog-full", 1), ...expectNote(run, "longest pause", { most: 1_000 })],
+};
+
 const replacement = (change: "replace" | "spare"): readonly TimedFault[] => [
   { ...DEATH, at: 1_700 },
   { at: 1_800, fault: { verb: "change", change, member: 0 } },
@@ -203,6 +214,15 @@ export const SLOW_MEMBERS: readonly Scenario[] = [
       ...expectNote(run, "largest backlog", { most: 3 * BLOCK_BYTES_MAX }),
       ...expectNote(run, "reported as not voting", { least: 1 }),
     ],
+  },
+  slowBridge,
+  {
+    ...slowBridge,
+    name: "slow-bridge-byzantine",
+    stakes: equalStakes(4),
+    fault: { crash: 0, byzantine: 1 },
+    faults: [slowdown(60), { at: 2_000, fault: { verb: "cut", ends: [0, WRITER], isOneWay: false } }],
+    chaosMs: [END_MS + 2_000, END_MS + 2_000],
   },
   windowInDebt,
   stall,
