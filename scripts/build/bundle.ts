@@ -96,19 +96,13 @@ export function bundleOptions(): BuildOptions {
   };
 }
 
-/**
- * An esbuild plugin that loads `node:http` with `require`. An import reads all exports of that module, and its export `WebSocket`
- * loads the whole client of `fetch`, which a replica does not need.
- */
+/** An esbuild plugin that replaces each import of `node:http` by `required-http.cjs`, for a quicker start. */
 const httpByRequire: Plugin = {
   name: "http-by-require",
   setup(build) {
     build.onResolve({ filter: /^node:http$/ }, ({ kind, path }) =>
-      kind === "require-call" ? { path, external: true } : { path, namespace: "required" },
+      kind === "require-call" ? { path, external: true } : { path: join(import.meta.dirname, "required-http.cjs") },
     );
-    build.onLoad({ filter: /./, namespace: "required" }, () => ({
-      contents: 'module.exports = require("node:http");',
-    }));
   },
 };
 
