@@ -31,7 +31,9 @@ it.each([
         overridden(transport, {
           send: (to, channel, bytes) => {
             const frame = member === liar ? lie(bytes) : bytes;
-            if (to !== slow || channel === "bulk" || unread === undefined) return transport.send(to, channel, frame);
+            // Other bulk frames wait too, because the blocks could arrive on a detour when a member stops.
+            const passes = channel === "bulk" && frame[0] === LAG_REPORT;
+            if (to !== slow || passes || unread === undefined) return transport.send(to, channel, frame);
             unread.push(() => {
               transport.send(to, channel, frame);
               transport.flush();
