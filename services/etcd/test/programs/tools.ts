@@ -3,8 +3,8 @@ import { execFileSync } from "node:child_process";
 import { cpSync, existsSync, mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 
-export const ETCD_VERSION = "3.7.4";
-const APISERVER_MODULE = "k8s.io/apiserver@v0.37.2";
+export const ETCD_VERSION = "3.7.5";
+const APISERVER_MODULE = "k8s.io/apiserver@v0.38.0";
 const H2SPEC_MODULE = "github.com/summerwind/h2spec/cmd/h2spec@v2.2.1+incompatible";
 const KUBERNETES_VERSION = "1.34.3";
 const PATRONI_VERSION = "4.1.6";

@@ -6,7 +6,7 @@ import { join } from "node:path";
 import { freePorts, startProcess, waitUntil } from "@quorate/test-kit";
 import { rpc } from "../rpc.ts";
 
-const MODULE = "github.com/ethereum/go-ethereum/cmd/geth@v1.17.10";
+const MODULE = "github.com/ethereum/go-ethereum/cmd/geth@v1.17.12";
 const PROGRAMS = join(import.meta.dirname, "node_modules/.cache/go");
 
 /** Builds geth if it is missing, and adds it to the PATH of this process. The first build takes minutes. */
