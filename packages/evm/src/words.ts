@@ -20,6 +20,8 @@ const STRING_BYTES = 32;
 const VIEW_BYTES = 128;
 /** The length up to which a loop copies a string faster than a native call. */
 const LOOP_LENGTH_MAX = 12;
+/** `latin1Write` can copy wrong bytes into an array of at most this length. `byte-string.ts` of the machine explains why. */
+const HEAP_ARRAY_BYTES_MAX = 64;
 const SCRATCH = /* @__PURE__ */ new Uint8Array(new ArrayBuffer(4096));
 const VIEW = /* @__PURE__ */ new DataView(SCRATCH.buffer);
 
@@ -41,7 +43,8 @@ export function readText(bytes: Uint8Array, start: number, end: number): string 
 export function writeText(text: string, bytes: Uint8Array, start: number): void {
   const { length } = text;
   spend(length >> 2);
-  if (length > LOOP_LENGTH_MAX && latin1Write !== undefined) latin1Write.call(bytes, text, start, length);
+  if (length > LOOP_LENGTH_MAX && bytes.length > HEAP_ARRAY_BYTES_MAX && latin1Write !== undefined)
+    latin1Write.call(bytes, text, start, length);
   else for (let at = 0; at < length; at++) bytes[start + at] = text.charCodeAt(at);
 }
 

@@ -58,6 +58,18 @@ it.for(LENGTHS)("Node.js and a browser give the right values for the same price,
   }
 });
 
+it("Node.js's latin1Write gets no array that lies in V8's heap", () => {
+  const lengths: number[] = [];
+  const prototype = {
+    latin1Write(this: Uint8Array) {
+      lengths.push(this.length);
+    },
+  };
+  const watched = load({ Buffer: { prototype } });
+  for (const length of [32, 64, 65]) watched(({ writeText }) => writeText("x".repeat(32), new Uint8Array(length), 0));
+  expect(lengths).toEqual([65]);
+});
+
 it("new bytes are zero, and share no byte with earlier ones", () => {
   const all = LENGTHS.flatMap((length) => Array.from({ length: 20 }, () => native(({ newBytes }) => newBytes(length))));
   for (const { bytes, value } of all) {

@@ -42,7 +42,9 @@ async function runTrials(): Promise<void> {
 /** The state machine calls these methods on arrays that are no buffers. Without them, it uses the slower code for browsers. */
 function tryEncodings(): void {
   const view = Uint8Array.of(1, 0, 0x80, 0xff, 1).subarray(1, 4);
-  demand(byteString(view) === "\0\x80\xff" && bytesOf("\0\x80\xff").join() === view.join(), "bytes change in latin1");
+  demand(byteString(view) === "\0\x80\xff", "bytes change in latin1Slice");
+  // A short string would be copied by a loop.
+  demand(bytesOf("\x80\xff".repeat(64)).join("") === "128255".repeat(64), "bytes change in latin1Write");
   const hex: unknown = Reflect.get(Buffer.prototype, "hexSlice")?.call(view);
   demand(hex === undefined || hex === "0080ff", "bytes change in hex");
 }
