@@ -10,11 +10,14 @@ import { storageTests } from "./tools.ts";
  */
 const ALONE = [
   "TestTooLargeResourceVersionErrorForWatchList",
+  "TestCorrectness",
   ...["false", "true"].flatMap((streams) =>
     ["", "WithConcurrentDecode"].map((decoding) => `^TestWatch$/RangeStream=${streams}/^WatchSemantics${decoding}$`),
   ),
 ];
-const OTHERS = `${ALONE[0]}|^TestWatch$/RangeStream/^WatchSemantics(WithConcurrentDecode)?$`;
+const OTHERS = `${ALONE[0]}|${ALONE[1]}|^TestWatch$/RangeStream/^WatchSemantics(WithConcurrentDecode)?$`;
+/** The subtests that Kubernetes skips whenever the store is etcd, without a request to it. */
+const NOT_FOR_ETCD = /^TestWatch\/WatchResync\/.*sendInitialEvents=true,_RV=beforeResync$/;
 const WARM_UP_TURNS = 10;
 
 /**
@@ -50,6 +53,7 @@ export async function storageSuite(suite: Suite): Promise<void> {
     });
     await endScope();
     for (const [, result, name = ""] of output.matchAll(/^ *--- (PASS|FAIL|SKIP): (\S+)/gm)) {
+      if (result === "SKIP" && NOT_FOR_ETCD.test(name)) continue;
       const [test = ""] = name.split("/");
       problems.set(test, [...(problems.get(test) ?? []), ...(result === "PASS" ? [] : [`${result} ${name}`])]);
     }
