@@ -37,9 +37,9 @@ function plainCall({ error, calls, ...call }: Json): Json {
 }
 
 function plainOpcodes({ structLogs, ...result }: Json, own: Json): Json {
-  const plain = ({ gasCost, error, storage, refund, op, ...step }: Json, at: number) => ({
-    ...{ ...step, op: op === "DIFFICULTY" ? "PREVRANDAO" : op },
-    ...(own.structLogs[at]?.error === undefined && { gasCost, error, storage, refund }),
+  const plain = ({ gasCost, error, storage, ...step }: Json, at: number) => ({
+    ...step,
+    ...(own.structLogs[at]?.error === undefined && { gasCost, error, storage }),
   });
   return { ...result, structLogs: structLogs.map(plain) };
 }

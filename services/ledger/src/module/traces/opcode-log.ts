@@ -61,7 +61,7 @@ export class OpcodeLog implements Tracer {
     this.#finish(0);
     const { limit, withMemory, withReturnData, withStack } = this.#options;
     if (this.entries.length >= limit) return;
-    const { pc, gas, stack, height, memory, message } = registers;
+    const { pc, gas, stack, height, memory, message, refund } = registers;
     const words = withMemory ? registers.size / WORD_BYTES : 0;
     const returned = withReturnData ? registers.returnData.length : 0;
     const reserved = WORD_TEXT_BYTES * words + 2 * returned;
@@ -76,6 +76,7 @@ export class OpcodeLog implements Tracer {
       stack: withStack ? stack.slice(0, height).map(quantity) : undefined,
       memory: words === 0 ? undefined : Array.from({ length: words }, wordAt),
       returnData: returned === 0 ? undefined : toHex(registers.returnData),
+      refund: refund === 0 ? undefined : refund,
     };
     this.#running = { registers, code, fields, reserved, slot: stack[height - 1]!, value: stack[height - 2]! };
   }
@@ -97,11 +98,10 @@ export class OpcodeLog implements Tracer {
     if (running === undefined) return;
     this.#running = undefined;
     const { code, fields, registers, reserved } = running;
-    const { status = "success", refund } = registers;
+    const { status = "success" } = registers;
     const halt = status === "success" || status === "revert" ? undefined : status;
     const entry = Object.assign(fields, {
       gasCost: halt === undefined ? fields.gas - registers.gas - passedGas : GAS[code],
-      refund: refund === 0 ? undefined : refund,
       storage: halt === undefined ? this.#storageAfter(running) : undefined,
       error: halt && gethWords(halt),
     });
