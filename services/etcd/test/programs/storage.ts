@@ -16,7 +16,7 @@ const ALONE = [
   ),
 ];
 const OTHERS = `${ALONE[0]}|${ALONE[1]}|^TestWatch$/RangeStream/^WatchSemantics(WithConcurrentDecode)?$`;
-/** The subtests that Kubernetes skips whenever the store is etcd, without a request to it. */
+/** The subtests that Kubernetes skips for every etcd server, because they have no expected result there. */
 const NOT_FOR_ETCD = /^TestWatch\/WatchResync\/.*sendInitialEvents=true,_RV=beforeResync$/;
 const WARM_UP_TURNS = 10;
 
