@@ -16,7 +16,7 @@ const STYLE = `text{font:13px system-ui,sans-serif;fill:#1f2430}.title{font-size
 
 /** Returns an SVG chart with one group of horizontal bars for each label. The axis is linear and starts at zero. */
 export function barChart(title: string, labels: readonly string[], series: readonly Series[]): string {
-  const left = 200;
+  const left = 228;
   const valueRoom = 60;
   const bar = 15;
   const gap = 10;
