@@ -67,7 +67,8 @@ describe.runIf(hasServers).each([
     /** Returns the content of Redis after a command, or undefined if Redis refuses the input. It may exit for that. */
     const loaded = async (...words: readonly string[]): Promise<object | undefined> => {
       try {
-        await write(redis, ["FLUSHALL"], ["FUNCTION", "FLUSH"]);
+        // Redis keeps the order of a packed sorted set even if a score is damaged. It sorts the members if it must unpack them.
+        await write(redis, ["FLUSHALL"], ["FUNCTION", "FLUSH"], ["CONFIG", "SET", "zset-max-listpack-entries", "0"]);
         return (await redis.client.run(...words)) === "OK" ? await contentOf(redis) : undefined;
       } catch {
         await redis.stop();
@@ -98,6 +99,20 @@ describe.runIf(hasServers).each([
       outcomes.add(code !== 0 ? "refused" : theirs === undefined ? "only here" : "equal");
     }
     expect([...outcomes]).toEqual(expect.arrayContaining(["refused", "equal"]));
+  });
+
+  it("gives a sorted set in order although a damaged score is out of order", { timeout: TIMEOUT_MS }, async () => {
+    const { cluster, path, file, loaded } = await setUp();
+    // A listpack stores a small integer as one byte. This turns the score of b from 2 into 0.
+    writeFileSync(
+      path,
+      withChecksum(file.slice(0, -8).replace("1.5\x04\x81b\x02\x02", "1.5\x04\x81b\x02\x00")),
+      "latin1",
+    );
+    expect((await run("import", path, "--to", cluster.url)).code).toBe(0);
+    const ours = await contentOf(cluster);
+    expect(ours["0 z"]).toContain('["b 0","a 1.5"]');
+    expect(ours).toEqual(await loaded("DEBUG", "RELOAD", "NOSAVE"));
   });
 
   it("gives an error or the data of that server if it is a dump", { timeout: TIMEOUT_MS }, async () => {
