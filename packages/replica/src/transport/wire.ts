@@ -27,8 +27,7 @@ const WRITE_BYTES = 256 * 1024;
  * buffer of its own uses far more memory than its size.
  */
 const SEPARATE_FRAMES_MAX = 1024;
-const REUSED_BYTES_MIN = 16 * 1024;
-/** The size of the buffer that is reused for writes to the peer's socket. It is large enough for a full block with its header. */
+/** The size to which the reused buffer for writes may grow. It is large enough for a full block with its header. */
 const REUSED_BYTES = WRITE_BYTES + 16 * 1024;
 
 /** The keep-alive: an empty frame, which the receiver drops. */
@@ -208,12 +207,13 @@ export class Wire {
   }
 
   /**
-   * Returns a buffer for one write. A large buffer is reused, because allocating many of them makes V8 collect the whole heap
-   * often.
+   * Returns a buffer for one write. It is reused, because allocating a buffer takes longer than filling it, and many large ones
+   * make V8 collect the whole heap often.
    */
   #allocate(size: number): Buffer {
-    if (size < REUSED_BYTES_MIN || size > REUSED_BYTES || this.#writingBytes > 0) return Buffer.allocUnsafe(size);
-    this.#reused ??= Buffer.allocUnsafeSlow(REUSED_BYTES);
+    if (size > REUSED_BYTES || this.#writingBytes > 0) return Buffer.allocUnsafe(size);
+    if (this.#reused === undefined || this.#reused.length < size)
+      this.#reused = Buffer.allocUnsafeSlow(Math.min(2 * size, REUSED_BYTES));
     return this.#reused.subarray(0, size);
   }
 
