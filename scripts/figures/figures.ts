@@ -1,6 +1,7 @@
 // Draws tables and plots from the files in docs/experiments. In a page, `<!-- table NAME -->` and `<!-- end -->` enclose the table
 // of that name. `<!-- table NAME | column | column -->` selects columns, and `<!-- origin NAME -->` says how the table was measured.
 // `<!-- summary LANGUAGE -->` is the table of a README, and `<!-- sizing cores -->` the calculated rates of performance.md.
+// `<!-- returns members -->` compares how Quorate and etcd get a failed member back.
 import { readdirSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { readExperiment } from "../../bench/read-experiment.ts";
@@ -12,7 +13,7 @@ type Row = Readonly<Record<string, unknown>>;
 
 const ROOT = join(import.meta.dirname, "../..");
 const EXPERIMENTS = join(ROOT, "docs/experiments");
-const BLOCK = /(<!-- (table|origin|summary|sizing) (.+?) -->\n)[\s\S]*?(<!-- end -->)/g;
+const BLOCK = /(<!-- (table|origin|summary|sizing|returns) (.+?) -->\n)[\s\S]*?(<!-- end -->)/g;
 
 /**
  * Regenerates the plots, and the tables in the Markdown pages, from the saved benchmark results. Returns the new text of each
@@ -24,6 +25,7 @@ export function figureFiles(): ReadonlyMap<string, string> {
     const [name = "", ...columns] = words.split(" | ");
     if (kind === "summary") return summary(tables, name === "zh" ? 1 : 0);
     if (kind === "sizing") return sizing(tables);
+    if (kind === "returns") return returns(tables);
     if (kind === "origin") return `Measured with ${printOrigin(tables.experimentOf(name))}.`;
     const select = (row: Row): Row => Object.fromEntries(columns.map((column) => [column, cellOf(row, column)]));
     return printTable(columns.length === 0 ? tables.rows(name) : tables.rows(name).map(select));
@@ -135,6 +137,25 @@ function sizing(tables: Tables): string {
   );
 }
 
+/** Returns the table of the faults that stop a member from serving: how soon it serves again, and the errors at the others. */
+function returns(tables: Tables): string {
+  const faults = [/`kill -9`/, /frozen/, /disconnected/, /cannot send/, /cannot receive/];
+  const columns = ["it serves again after, ms", "errors at healthy members"].flatMap((column) =>
+    ["Quorate", "etcd"].map((system) => [system, column] as const),
+  );
+  return printTable(
+    faults.map((fault) => ({
+      fault: fault.source,
+      ...Object.fromEntries(
+        columns.map(([system, column]) => [
+          `${system}: ${column}`,
+          tables.figure(`failover: ${system}`, fault, column),
+        ]),
+      ),
+    })),
+  );
+}
+
 interface SummaryRow {
   /** The label in English and in Chinese. */
   readonly labels: readonly [string, string];
@@ -169,6 +190,10 @@ function summaryRows(tables: Tables): readonly SummaryRow[] {
     {
       labels: ["Writes per second, 64 clients", "每秒写入，64 个客户端"],
       ...rates("rates", /^writes, 64 connections \d/),
+    },
+    {
+      labels: ["Writes per second, with proxy, TLS and a user", "每秒写入，使用代理、TLS 和用户"],
+      ...rates("secure", /^writes, 64 connections \d/),
     },
     {
       labels: ["Writes per second, etcd's protocol", "每秒写入，etcd 协议"],
